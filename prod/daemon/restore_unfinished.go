@@ -95,5 +95,7 @@ func showsUse(key, object string) bool {
 	}
 	val, unsealed := format.Unseal(key, object)
 	rows, undecoded := format.DecodeRows(val)
-	return unsealed != nil || undecoded != nil || slices.ContainsFunc(rows, func(row core.Row) bool { return isListed(row.Key) })
+	return unsealed != nil || undecoded != nil || slices.ContainsFunc(rows, func(row core.Row) bool {
+		return isListed(strings.TrimPrefix(row.Key, keys.ChangePrefix))
+	})
 }
