@@ -11,10 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"nova/core"
-	"nova/core/keys"
 	"nova/internal/memstores"
 	"nova/internal/remedy"
 	"nova/internal/tier"
@@ -32,46 +30,6 @@ func refused(t *testing.T, err error, says ...string) {
 		}
 	}
 	t.Log(err)
-}
-
-// A process whose dials others of the cluster do not count on does not start. They change by
-// Init alone, while nobody runs. Who only looks needs no dials.
-func TestProcessesAgreeOnTheirGraces(t *testing.T) { synctest.Test(t, testProcessesAgreeOnTheirGraces) }
-func testProcessesAgreeOnTheirGraces(t *testing.T) {
-	c, stores := clusterOn(t, DefaultDials())
-	own, other := configOf(t, stores), configOf(t, stores)
-	other.Dials.ReadGrace *= 2
-	_, err := Open(t.Context(), other)
-	refused(t, err, `the processes of cluster "test"`, "a read grace of 10m0s", "a read grace of 20m0s", "nova init")
-	looks, err := OpenMetastore(t.Context(), other.Meta, other.Dials, other.Log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer looks.Close()
-	if looks.Dials.ReadGrace != own.Dials.ReadGrace || looks.Dials.Shards != own.Dials.Shards {
-		t.Errorf("who looks takes the read grace for %d ms, and the shards for %d", looks.Dials.ReadGrace, looks.Dials.Shards)
-	}
-	a, err := c.StartAuditor(AuditorConfig{ID: "a"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	time.Sleep(time.Second) // It registers.
-	_, err = Init(t.Context(), other, InitOptions{})
-	refused(t, err, `cluster "test"`, "runs, with a read grace of 10m0s", "stop its stars and auditors first")
-	if err := a.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.PauseDuties(t.Context(), time.Minute, "why not", keys.GC); err != nil { // A pause is nobody.
-		t.Fatal(err)
-	}
-	if _, err := Init(t.Context(), other, InitOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	_, err = Open(t.Context(), own)
-	refused(t, err, "have agreed on a read grace of 20m0s")
-	other.Dials.Shards++
-	_, err = Init(t.Context(), other, InitOptions{})
-	refused(t, err, "has 16 shards, and the dials say 17: that never changes")
 }
 
 // Spec B2: A bucket belongs to a cluster by what both say; whatever does not agree is

@@ -2,13 +2,16 @@ package dryrun
 
 import (
 	"fmt"
-	"math/rand/v2"
+	"maps"
 	"path/filepath"
-	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"nova/core"
+	"nova/internal/sizes"
 	"nova/prod/exec"
 )
 
@@ -19,29 +22,58 @@ func newHost(t *testing.T) *Host {
 	return h
 }
 
-func TestSpilledRowsReadAsThoseInMemory(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 1))
-	plain, spilled := newHost(t), newHost(t)
-	for step := range 4000 {
-		key := func() string { return fmt.Sprintf("%03d", random.IntN(1000)) }
-		read, deleted := key(), key()
-		writes := []core.Write{core.Put(key(), "a"), core.Put(key(), "b"), core.Put(key(), "c"), core.Del(deleted)}
-		if step%20 == 0 {
-			writes = []core.Write{core.IfMissing(key()), core.DelRange(deleted, deleted[:2]+":")}
-			if err := spilled.table.spill(); err != nil {
-				t.Fatal(err)
+// Rows read as those of a map, wherever they are kept. Once the file has failed, no answer is definite.
+func TestSeedsOfTemporaryRows(t *testing.T) {
+	defer sizes.Shrink()()
+	key := rapid.StringMatching("[a-h][a-h]")
+	rapid.Check(t, func(t *rapid.T) {
+		h, model := &Host{}, map[string]core.Row{}
+		h.Apply(&exec.Options{})
+		defer h.Close()
+		breaks := rapid.IntRange(0, 60).Draw(t, "the file breaks at step")
+		for step := range 30 {
+			if step == breaks {
+				h.Close()
+			}
+			from, compared := key.Draw(t, "from"), key.Draw(t, "compared")
+			end, stale := from[:1]+"z", rapid.Bool().Draw(t, "compares with absence")
+			writes := []core.Write{core.If(core.Version{Key: compared, Rev: model[compared].Rev})}
+			if stale {
+				writes[0] = core.IfMissing(compared)
+			}
+			deletion := rapid.SampledFrom([]core.Write{core.Del(from), core.DelRange(from, end)}).Draw(t, "deletion")
+			writes = append(writes, deletion)
+			for _, k := range rapid.SliceOfN(key, 0, 12).Draw(t, "puts") {
+				writes = append(writes, core.Put(k, fmt.Sprint(step)))
+			}
+			txn, failed := h.Txn(t.Context(), writes)
+			if failed == nil && (txn.Outcome == core.Conflict) != (stale && model[compared].Rev != 0) {
+				t.Fatalf("%v ends with %v", writes, txn.Outcome)
+			}
+			if txn.Outcome == core.OK {
+				maps.DeleteFunc(model, func(k string, _ core.Row) bool { return k == from || from < k && k < deletion.Val })
+				for _, w := range writes[2:] {
+					model[w.Version.Key] = core.Row{Version: core.Version{Key: w.Version.Key, Rev: txn.Rev}, Val: w.Val}
+				}
+			}
+			var want []core.Row
+			for _, k := range slices.Sorted(maps.Keys(model)) {
+				if compared <= k && k < compared[:1]+"z" {
+					want = append(want, model[k])
+				}
+			}
+			page, err := h.Scan(t.Context(), compared, compared[:1]+"z", 3)
+			if err != nil && step >= breaks && page.Outcome == core.Unknown {
+				return
+			}
+			if failed != nil || err != nil || !slices.Equal(page.Rows, want[:min(len(want), 3)]) || page.More != (len(want) > 3) {
+				t.Fatalf("%+v, %v after %v; want %v", page, err, failed, want)
+			}
+			if rows, err := h.Get(t.Context(), []string{from}); err == nil && (rows[0].Rev != model[from].Rev || rows[0].Val != model[from].Val) {
+				t.Fatalf("%+v, want %v", rows[0], model[from])
 			}
 		}
-		replies := func(h *Host) []core.Reply {
-			txn, _ := h.Txn(t.Context(), writes)
-			rows, _ := h.Get(t.Context(), []string{read})
-			page, _ := h.Scan(t.Context(), read, read[:2]+":", 5)
-			return append(rows, txn, page)
-		}
-		if got, want := replies(spilled), replies(plain); !reflect.DeepEqual(got, want) || spilled.Err() != nil {
-			t.Fatalf("step %d: %+v, want %+v; %v", step, got, want, spilled.Err())
-		}
-	}
+	})
 }
 
 func TestManyRowsNeedATemporaryFile(t *testing.T) {

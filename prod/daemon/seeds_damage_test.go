@@ -1,0 +1,309 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"nova/core"
+	"nova/core/admin"
+	"nova/core/keys"
+	"nova/internal/steptest"
+)
+
+// Objects are lost, damaged and misplaced. Operators find out which records suffer, repair them, or accept their loss.
+func TestSeedsOfDamage(t *testing.T) {
+	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
+		s := newClusterSeed(c, "a/a", "a/a", "ab/x")
+		if s.oneIn(3, "only slots") {
+			oneOf(s, "slots", s.loseSlots, s.loseSlots, s.loseSlots, s.damageUnabsorbed)()
+			return
+		}
+		s.drawHistory()
+		for range s.below("damages", 5) {
+			s.damageRecords()
+		}
+		read := func() { s.query(s.inSession(s.readAll)) }
+		oneOf(s, "finder", s.scrub, s.audit)()
+		for range 3 {
+			oneOf(s, "step", s.scrub, s.verify, read, s.shorten, s.putBack, s.listMissing, s.acceptLoss, s.acceptLoss, s.repair, s.reclaim)()
+		}
+		s.once(s.inSession(s.readAll))
+	}))
+}
+
+func (s *clusterSeed) damageRecords() {
+	b := oneOf(s, "batch", s.batches...)
+	how := oneOf(s, "damage", "delete", "delete", "delete", "change", "change", "overwrite", "cut", "misplace")
+	for _, o := range b.replicas[s.below("spared replicas", len(b.replicas)):] {
+		text := s.object(o)
+		if how == "misplace" && b.isSettled() && !s.isDamaged(o) && len(s.config.buckets()) > 1 {
+			s.setObject(core.Obj{Store: "b", Key: o.Key}, text)
+		}
+		s.damage(o, map[string]string{
+			"change": strings.Replace(text, b.body, strings.ToUpper(b.body), 1), "overwrite": strings.Repeat("?", len(text)),
+			"cut": text[:min(len(text), 3)],
+		}[how])
+	}
+}
+
+func (s *clusterSeed) putBack() {
+	if all := s.live(unreadable); len(all) > 0 {
+		o := oneOf(s, "batch", all...).replicas[0]
+		s.damage(o, s.originals[o])
+	}
+}
+
+func (s *clusterSeed) scrub() {
+	stream := oneOf(s, "stream", s.streams...)
+	o := oneOf(s, "scope", ScrubOptions{}, ScrubOptions{}, ScrubOptions{}, ScrubOptions{Basin: stream.Bucket},
+		ScrubOptions{Basin: stream.Bucket, Stream: stream.Name}, ScrubOptions{Basin: oneOf(s, "basin", "", "none")})
+	o.Report, o.BytesPerSecond = !s.oneIn(4, "read only"), oneOf(s, "rate", 0, 0, 1e6)
+	covers := func(x *seedStream) bool {
+		return !x.deleted && cmp.Or(o.Basin, x.Bucket) == x.Bucket && cmp.Or(o.Stream, x.Name) == x.Name
+	}
+	var saved Scrubbed
+	o.Progress = func(at *Scrubbed) error {
+		if !s.disturbed() {
+			saved = *at
+		}
+		return nil
+	}
+	s.change(50, s.inCluster(func(ctx context.Context, c *Cluster) error {
+		found, recorded := saved, s.rowsUnder("damage/")
+		if saved.Scope != "" {
+			s.must(s.refusal(c.Scrub(ctx, ScrubOptions{Basin: "other"}, &found), "unfinished scrub"))
+		}
+		err := c.Scrub(ctx, o, &found)
+		s.expect(o.Report || slices.Equal(recorded, s.rowsUnder("damage/")), "a scrub records without Report")
+		if o.Basin != "" && !slices.ContainsFunc(s.streams, covers) {
+			return s.refusal(err, "there is no basin or stream")
+		} else if err != nil {
+			return err
+		}
+		s.expect(s.disturbed() || found.Unchecked+found.Unanswered+found.Unrecorded == 0, "a scrub is incomplete: %+v", found)
+		s.expect(len(s.originals) > 0 || len(found.Copies) == 0, "a scrub of intact buckets finds %v", found.Copies)
+		listed := s.missing(c)
+		for _, b := range s.live(intact, unreadable) {
+			want, got := covers(b.stream) && b.state == unreadable, b.isAmong(found.Missing)
+			s.expect((got == want || want && found.Unchecked > 0) && (!want || !found.Intact()), "%v, and a scrub finds %+v", b, found)
+			s.expect(!got || !o.Report || b.isAmong(listed), "%v is not recorded: %+v", b, listed)
+			if covers(b.stream) && !b.isSettled() {
+				s.checkCopies(b.replicas, &found)
+			}
+		}
+		return nil
+	}))
+}
+
+// checkCopies requires that a scrub has named exactly the damaged replicas of an object.
+func (s *clusterSeed) checkCopies(replicas []core.Obj, found *Scrubbed) {
+	for _, o := range replicas {
+		named := slices.ContainsFunc(found.Copies, func(d DamagedObject) bool { return d.Object == o.Key && slices.Contains(d.Bad, o.Store) })
+		s.expect(named == s.isDamaged(o) || !named && s.disturbed(), "%v is damaged: %t; a scrub finds %+v", o, s.isDamaged(o), found)
+	}
+}
+
+func (s *clusterSeed) verify() {
+	o := VerifyOptions{Quick: s.oneIn(3, "quick"), Report: s.oneIn(2, "report"), Again: time.Millisecond}
+	o.BytesPerSecond = oneOf(s, "rate", 0, 1e7)
+	s.query(s.inCluster(func(ctx context.Context, c *Cluster) error {
+		o.Position = cmp.Or(o.Position, &VerifyPosition{}) // A run goes on from one that has failed.
+		v, err := c.Verify(ctx, o)
+		if err != nil {
+			return err
+		}
+		o.Position = nil
+		s.expect(v.OK || len(s.originals) > 0, "an intact cluster violates %v", v.Breaches)
+		s.expect(!v.OK || o.Quick || len(s.live(unreadable)) == 0, "verify overlooks %v", s.live(unreadable))
+		var text strings.Builder
+		s.must(v.Print(&text))
+		s.expect(strings.Contains(text.String(), "every invariant holds") == v.OK, "%+v is printed as %s", v, &text)
+		recorded, err := c.Violations(ctx)
+		if o.Report && !s.disturbed() && len(s.rows(keys.DamagedRecordsRange())) == 0 {
+			s.expect(int(recorded.Count) == len(v.Breaches), "%v is recorded as %+v", v.Breaches, recorded)
+		}
+		return err
+	}))
+}
+
+func (s *clusterSeed) missing(c *Cluster) (all []MissingRange) {
+	s.spared(func() {
+		s.must(c.Missing(s.Context(), func(m MissingRange) error { all = append(all, m); return nil }))
+	})
+	return all
+}
+
+// listMissing needs only the metastore. Records that were put back stay listed until somebody looks.
+func (s *clusterSeed) listMissing() {
+	s.query(func(ctx context.Context) error {
+		c, err := OpenMetastore(ctx, s.config.Meta, DefaultDials(), s.config.Log)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		s.expect(c.UndoWindow() == s.config.Dials.ReadGrace && c.Dials.Shards == 1, "the cluster's dials are not adopted")
+		var all []MissingRange
+		if err := c.Missing(ctx, func(m MissingRange) error { all = append(all, m); return nil }); err != nil {
+			return err
+		}
+		s.expect(slices.Equal(all, s.missing(c)), "a fault shortens the list to %+v", all)
+		for i, m := range all {
+			s.expect(m.Handle() != "" && (m.Problem() == "damaged") == m.Damaged, "%+v is %s as %q", m, m.Problem(), m.Handle())
+			for _, b := range s.live(intact, unreadable) {
+				s.expect(!b.isAmong(all[i:i+1]) || s.originals[b.replicas[0]] != "" && m.Name == b.stream.Name, "%v is listed in %+v", b, m)
+			}
+		}
+		left, err := c.LeftOf(ctx)
+		if err != nil {
+			return err
+		}
+		for _, m := range all {
+			s.expect(m.Row != "" || strings.Contains(left[m.Slots.Star].Hindrance(), "missing"), "%+v hinders no star", m)
+		}
+		return c.DamagedObjects(ctx, func(d DamagedObject) error {
+			s.expect(s.originals[core.Obj{Store: d.Bad[0], Key: d.Object}] != "", "an intact object is listed: %v", d)
+			return nil
+		})
+	})
+}
+
+// acceptLoss accepts all that is listed, or what the object of one batch has.
+func (s *clusterSeed) acceptLoss() {
+	var only string
+	if all := s.live(unreadable); len(all) > 0 && s.oneIn(2, "one object") {
+		only = oneOf(s, "batch", all...).replicas[0].Key
+	}
+	s.acceptLossIn(only)
+}
+
+func (s *clusterSeed) acceptLossIn(only string) {
+	defer s.allowLoss(noBatch)
+	s.change(30, s.inSession(func(ctx context.Context, session *Session) (err error) {
+		listed := s.missing(session.c)
+		s.allowLoss(func(b *seedBatch) bool {
+			return b.mayBeLost || b.state == unreadable && b.isAmong(listed) && (only == "" || only == b.replicas[0].Key)
+		})
+		defer auditSoon(ctx, session.c)()
+		var ranges []AcceptedRange
+		if object, notSettled := keys.ParseSettled(only); notSettled == nil {
+			ranges, err = session.AcceptDamage(ctx, object)
+		} else {
+			star, epoch, slot, _ := keys.ParseSlot(only) // No star means all.
+			ranges, err = session.AcceptLost(ctx, admin.Loss{Star: star, Epoch: epoch, From: slot, To: slot + 1})
+		}
+		if err != nil {
+			return err
+		}
+		s.checkRecords()
+		for _, b := range s.live(unreadable) {
+			s.expect(!b.mayBeLost, "%v, although its loss is accepted: %+v", b, ranges)
+		}
+		for _, r := range ranges {
+			var lost uint64
+			for _, b := range s.live(givenUp) {
+				if b.isAmong([]MissingRange{r.MissingRange}) {
+					lost += b.end - b.first()
+				}
+			}
+			s.expect(r.Lost == lost, "%d records are given up of %+v", lost, r)
+		}
+		return nil
+	}))
+}
+
+func (s *clusterSeed) repair() {
+	o := oneOf(s, "repair", RepairOptions{}, RepairOptions{AcceptLoss: true}, RepairOptions{Rebuild: true})
+	o.DryRun, o.DropDamaged, o.Rebuild = s.oneIn(4, "dry run"), s.oneIn(8, "drop damaged"), s.oneIn(10, "rebuild") || o.Rebuild
+	s.Logf("%+v", o)
+	running, silent := s.oneIn(5, "an auditor is registered"), len(s.config.buckets()) > 1 && o != RepairOptions{} && s.oneIn(4, "silent")
+	if running {
+		defer s.withRow(keys.Auditor("idle"), "x")()
+	}
+	paused := running && s.oneIn(2, "paused")
+	if paused {
+		s.pause(keys.Orphan)
+		defer s.resume(keys.Orphan)
+	}
+	if silent {
+		defer s.takeDown("x")()
+	}
+	causes := thatApply(map[string]bool{
+		"without --accept-loss": o.Rebuild && o.AcceptLoss, "needs --rebuild": o.DropDamaged && !o.Rebuild,
+		"is running": running && o.AcceptLoss, "nova pause": running && o.Rebuild && !paused,
+		"does not answer": silent && (o.Rebuild || o.AcceptLoss),
+	})
+	if o.DryRun || causes != nil {
+		defer s.unchanged()()
+	}
+	isAbsent := func(b *seedBatch) bool { return b.isSettled() && s.object(b.replicas[0]) == "" }
+	isMisplaced := func(b *seedBatch) bool {
+		return isAbsent(b) && s.object(core.Obj{Store: "b", Key: b.replicas[0].Key}) != ""
+	}
+	s.allowLoss(func(b *seedBatch) bool { return o.AcceptLoss && isAbsent(b) && !isMisplaced(b) && !s.hasSlot(b, "") })
+	defer s.allowLoss(noBatch)
+	s.change(60, s.inCluster(func(ctx context.Context, c *Cluster) error {
+		listed := s.missing(c)
+		r, err := c.RepairBuckets(ctx, o)
+		if r.Refusal != "" && o.DryRun {
+			err = errors.New(r.Refusal)
+		}
+		switch {
+		case causes != nil:
+			return s.refusal(err, causes...)
+		case err != nil || o.DryRun || r.Left > 0 && s.disturbed():
+			return err
+		}
+		s.checkRecords()
+		for _, b := range s.live(unreadable) {
+			replaceable := o.AcceptLoss || o.Rebuild && b.isAmong(listed) && s.hasSlot(b, "")
+			s.expect(!isMisplaced(b) && (!isAbsent(b) || !replaceable), "%v after the repair %+v", b, r)
+		}
+		return nil
+	}))
+}
+
+// reclaim leaks a foreign object, and a copy of a settled one. Only a copy that no record needs may be taken.
+func (s *clusterSeed) reclaim() {
+	settled := slices.DeleteFunc(s.live(), func(b *seedBatch) bool { return !b.isSettled() })
+	if len(settled) == 0 {
+		return
+	}
+	source := oneOf(s, "batch", settled...).replicas[0]
+	name, err := keys.ParseSettled(source.Key)
+	s.must(err)
+	name.Revision += 100 + uint32(len(s.originals))
+	leak, foreign := core.Obj{Store: source.Store, Key: name.Key()}, core.Obj{Store: source.Store, Key: "data/foreign"}
+	text := cmp.Or(s.originals[source], s.object(source))
+	s.damage(leak, text)
+	s.damage(foreign, "foreign")
+	defer s.setObject(leak, "")
+	defer s.setObject(foreign, "")
+	needed := slices.ContainsFunc(s.live(unreadable, givenUp), func(b *seedBatch) bool { return b.isIn(text) })
+	isTaken := func() bool {
+		return strings.Contains(fmt.Sprint(s.rowsUnder("due/orphan/")), strings.Split(leak.Key, "@")[0])
+	}
+	o := ReclaimOptions{DryRun: s.oneIn(3, "dry run")}
+	s.change(100, s.inCluster(func(ctx context.Context, c *Cluster) error {
+		wasTaken := isTaken()
+		r, err := c.Reclaim(ctx, o)
+		s.expect(!isTaken() || !needed && !o.DryRun, "%v is taken: %+v", leak, r)
+		if err != nil || wasTaken {
+			return err
+		}
+		isKept := func(x core.Obj) bool {
+			return slices.ContainsFunc(r.Kept, func(k KeptObject) bool { return k.Key == x.Key })
+		}
+		taken := slices.Contains(r.Taken, leak.Key)
+		s.expect(isKept(foreign) && (!needed || isKept(leak)), "%v is needed: %t; %+v", leak, needed, r)
+		s.expect(s.disturbed() || needed || s.isDamaged(source) || taken && isTaken() != o.DryRun, "%v stays: %+v", leak, r)
+		return nil
+	}))
+}
