@@ -31,7 +31,7 @@ func TestPlantedShrink(t *testing.T) {
 	if testing.Short() {
 		t.Skip("minutes of the simulator")
 	}
-	o, budget := Options{Only: soon}, 5*time.Minute // Only a bound: a busy machine must not end it early.
+	o, budget := Options{Only: soon}, 5*time.Minute // Only a bound: a slow machine must not end it early.
 	if *shrinkAll > 0 {
 		o.Only, budget = nil, *shrinkAll
 	}
@@ -101,11 +101,13 @@ func shrinks(t *testing.T, builds *Builds, i int, seed uint64, budget time.Durat
 		return 0, fmt.Sprintf("seed %d leaves %d records (%v): %s", seed, len(files), err, out)
 	}
 	small := shrunkFile(builds, i)
-	out, err = a.Command(t.Context(), builds.root, "shrink", "-budget", budget.String(), "-o", small, files[0]).CombinedOutput()
+	shrink := a.Command(t.Context(), builds.root, "shrink", "-budget", budget.String(), "-o", small, files[0])
+	out, err = shrink.CombinedOutput()
 	counts := shrunkCounts.FindSubmatch(out)
 	if err != nil || counts == nil {
 		return 0, fmt.Sprintf("shrink %s: %v: %s", files[0], err, out)
 	}
+	t.Logf("%s (%s): in %.0f s %s", builds.bugs[i].Name, a.Env, shrink.ProcessState.UserTime().Seconds(), counts[0])
 	for _, c := range counts[1:] {
 		n, err := strconv.Atoi(string(c))
 		if err != nil {

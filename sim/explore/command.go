@@ -6,6 +6,7 @@ import (
 	"io"
 	"nova/core/law"
 	"nova/internal/human"
+	"nova/sim/internal/cputime"
 	"strings"
 	"sync"
 	"time"
@@ -47,7 +48,7 @@ func (c *Command) Do(out io.Writer) error {
 	var mu sync.Mutex // guards out, all and failed
 	var failed []error
 	var all searchTotal
-	began := cpuTime()
+	began := cputime.Used()
 	next := make(chan *SmallWorld)
 	var workers sync.WaitGroup
 	for range max(1, min(c.Parallel, len(worlds))) {
@@ -70,7 +71,7 @@ func (c *Command) Do(out io.Writer) error {
 	close(next)
 	workers.Wait()
 	if all.worlds > 1 {
-		fmt.Fprintln(out, all.line(cpuTime()-began))
+		fmt.Fprintln(out, all.line(cputime.Used()-began))
 	}
 	return errors.Join(failed...)
 }
@@ -119,8 +120,8 @@ const timeSlice = 100 * time.Millisecond
 // search begins again in each round, with four times as many states.
 func (c *Command) alternate(worlds []*SmallWorld, out io.Writer) error {
 	known := make([]*tables, len(worlds)) // what earlier walks have met
-	began, runs, effects := cpuTime(), uint64(0), int64(0)
-	for round := uint64(0); cpuTime()-began < c.Total; round++ {
+	began, runs, effects := cputime.Used(), uint64(0), int64(0)
+	for round := uint64(0); cputime.Used()-began < c.Total; round++ {
 		unfinished := false
 		for i, w := range worlds {
 			if c.Strategy == Exhaustive {

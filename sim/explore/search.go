@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"syscall"
 	"time"
 
 	"nova/core/law"
 	"nova/faults/boundaries"
+	"nova/sim/internal/cputime"
 )
 
 // Options says how to search a world.
@@ -86,13 +86,13 @@ func Search(w *SmallWorld, o Options) *Result {
 // searchWithGuesses searches until a guess of the footprints holds. The tables stay from one
 // guess to the next; see resetGuess.
 func searchWithGuesses(w *SmallWorld, o Options) (*Result, *tables) {
-	began := cpuTime()
+	began := cputime.Used()
 	x := newTables(w, newFootprints(w.horizon))
 	var seen hashSet
 	for n := 1; ; n++ {
 		r := x.search(o, &seen)
 		if r != nil {
-			r.Guesses, r.Took = n, cpuTime()-began
+			r.Guesses, r.Took = n, cputime.Used()-began
 			return r, x
 		}
 		if x.found != nil { // a breach is found only while a step or landing is new: forget them all
@@ -101,15 +101,6 @@ func searchWithGuesses(w *SmallWorld, o Options) (*Result, *tables) {
 		seen.clear()
 		x.resetGuess()
 	}
-}
-
-// cpuTime returns the processor time that this process has used.
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // search searches with one guess of the footprints. It returns nil if the guess has failed.

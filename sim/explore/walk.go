@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"nova/core/law"
+	"nova/sim/internal/cputime"
 	"time"
 )
 
@@ -112,16 +113,16 @@ func Walk(w *SmallWorld, o WalkOptions) *WalkResult {
 	}
 	g := &walker{tables: o.tables, options: o, rng: rand.New(rand.NewPCG(o.Seed, 0x6e6f7661))}
 	r := &WalkResult{World: w.Name}
-	began, before := cpuTime(), g.tables.newSteps
+	began, before := cputime.Used(), g.tables.newSteps
 	g.first = g.tables.firstState()
-	for (o.Runs == 0 || r.Runs < o.Runs) && (o.Budget == 0 || r.Runs%64 != 0 || cpuTime()-began < o.Budget) {
+	for (o.Runs == 0 || r.Runs < o.Runs) && (o.Budget == 0 || r.Runs%64 != 0 || cputime.Used()-began < o.Budget) {
 		r.Runs++
 		r.Effects += g.walkOnce()
 		if g.tables.found != nil {
 			break
 		}
 	}
-	r.Took, r.New = cpuTime()-began, g.tables.newSteps-before
+	r.Took, r.New = cputime.Used()-began, g.tables.newSteps-before
 	if r.Breach = g.tables.found; r.Breach != nil {
 		for i := range g.path {
 			r.Trace = append(r.Trace, g.tables.describe(&g.path[i].state, g.path[i].move))

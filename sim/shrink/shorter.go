@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
 	"nova/core/law"
 	"nova/faults"
@@ -17,21 +16,27 @@ func faultAims(rec *record.Record, scene func(*sim.Sim)) []faults.Aim {
 	return record.Repeat(rec, sim.Config{Scene: scene, Cover: true, Instant: !reachesCalm(rec)}).StruckAims
 }
 
+// readableEvents is the size of a record that other runs may improve only in the first tenth of the budget.
+const readableEvents = 100
+
 // reduceBestRun reduces the record, and then other runs with the same breach until one has become short. It
 // leaves the smallest as the best record, and a sixth of the budget to reduce that further.
 func (s *search) reduceBestRun(rec *record.Record) {
-	end, budget := s.until, s.options.Budget
+	end, budget, now := s.until, s.options.Budget, s.options.Now
 	lastStart := end.Add(-budget / 6)
 	best, others := s.reduction, otherRuns{rec: rec, plan: rec.Plan, effects: 500}
 	for found := true; ; found = s.beginOtherRun(&others) {
 		if found {
-			s.until = time.Now().Add(min(budget/5, time.Until(end)))
+			s.until = now().Add(min(budget/5, end.Sub(now())))
 			s.reduce()
 			if SizeOf(s.best).events() <= SizeOf(best.best).events() {
 				best = s.reduction
 			}
 		}
 		s.until = lastStart
+		if SizeOf(best.best).events() <= readableEvents {
+			s.until = end.Add(budget/10 - budget)
+		}
 		if s.isOver() || SizeOf(best.best).events() <= fewEvents {
 			break
 		}

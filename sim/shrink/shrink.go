@@ -43,6 +43,8 @@ type Options struct {
 	// Accept says which violations of the record's invariant count as the same failure; nil: see the
 	// package comment.
 	Accept func(*law.Breach) bool
+
+	Now func() time.Time // measures the budget; nil: time.Now
 }
 
 // Size counts the lines of a record by what they say.
@@ -94,7 +96,10 @@ func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int,
 	if o.Runs == 0 {
 		o.Runs = 20_000
 	}
-	s := &search{options: o, until: time.Now().Add(o.Budget), rng: rand.New(rand.NewPCG(rec.Seed, 0))}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	s := &search{options: o, until: o.Now().Add(o.Budget), rng: rand.New(rand.NewPCG(rec.Seed, 0))}
 	end := s.until
 	s.smallest = SizeOf(rec).lines()
 	if !s.begin(rec) {
@@ -117,7 +122,7 @@ func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int,
 	}
 	// The record must announce the checksum and the breach of its own replay.
 	small.Sum, small.Breach = report.Sum, report.Breach
-	if o.Log != nil && time.Now().After(end) {
+	if o.Log != nil && o.Now().After(end) {
 		_, _ = fmt.Fprintf(o.Log, "the time of %s has run out: shrink the result again, or give a larger --budget\n", o.Budget)
 	}
 	return small, report, s.runs, nil
@@ -231,7 +236,7 @@ func (s *search) verifyBest() {
 	s.best, s.bestReport = s.verified, s.verifiedReport
 }
 
-func (s *search) isOver() bool { return s.runs >= s.options.Runs || time.Now().After(s.until) }
+func (s *search) isOver() bool { return s.runs >= s.options.Runs || s.options.Now().After(s.until) }
 
 func (s *search) run(r *record.Record) *record.Report {
 	s.runs++

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/sim"
+	"nova/sim/internal/cputime"
 	"nova/sim/record"
 	"nova/sim/shrink"
 )
@@ -48,7 +49,7 @@ func Shrink(out io.Writer, path, into string, budget time.Duration, scene func(*
 
 // ShrinkRecord is Shrink for a record that has no file.
 func ShrinkRecord(out io.Writer, rec *record.Record, into string, budget time.Duration, scene func(*sim.Sim)) error {
-	small, _, runs, err := shrink.Shrink(rec, shrink.Options{Scene: scene, Budget: budget, Log: out})
+	small, _, runs, err := shrink.Shrink(rec, shrink.Options{Scene: scene, Budget: budget, Log: out, Now: cputime.Now})
 	if err != nil {
 		return err
 	}

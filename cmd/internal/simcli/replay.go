@@ -244,7 +244,7 @@ record then fails until the bug is fixed, and is ready for scenarios/regress.`,
 		}),
 	}
 	f := c.Flags()
-	f.DurationVar(&budget, "budget", time.Minute, "time limit of the search")
+	f.DurationVar(&budget, "budget", time.Minute, "processor time of the search")
 	f.StringVarP(&into, "output", "o", "", "the file to write (none: FILE with .shrunk in its name)")
 	flags.register(f)
 	return c
