@@ -107,7 +107,7 @@ func shrinks(t *testing.T, builds *Builds, i int, seed uint64, budget time.Durat
 	if err != nil || counts == nil {
 		return 0, fmt.Sprintf("shrink %s: %v: %s", files[0], err, out)
 	}
-	t.Logf("%s (%s): in %.0f s %s", builds.bugs[i].Name, a.Env, shrink.ProcessState.UserTime().Seconds(), counts[0])
+	t.Logf("%s: in %.0f s %s", builds.bugs[i].Name, shrink.ProcessState.UserTime().Seconds(), counts[0])
 	for _, c := range counts[1:] {
 		n, err := strconv.Atoi(string(c))
 		if err != nil {

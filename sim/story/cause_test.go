@@ -90,3 +90,21 @@ func TestATrialIsNotBlamedOnTheWriteThatBeganIt(t *testing.T) {
 		t.Errorf("an effect of the run is blamed:\n%s", text)
 	}
 }
+
+func TestAStoryHasWhatTheOutcomeDependsOn(t *testing.T) {
+	slot, all := leakedSlot()
+	read := func(actor, role, step string) *sim.Event {
+		op := core.Scan("a", "b", 1)
+		return &sim.Event{Proc: actor + "#2", Actor: actor, Role: role, Path: "1", Step: step, What: "land", Op: &op, Reply: &core.Reply{}}
+	}
+	all = append(all[:2], read("auditor-0", "trimcheck", "duty.drainFillPage"), read("auditor-0", "settle", "duty.drainFillPage"),
+		read("restorer", "host", "backup.checkReadStamp"), read("star-0", "star", "serve.rightReadHead"))
+	text := story.Tell(all, &law.Breach{Law: law.Drains, What: slot + " is not deleted"}).Text()
+	wantAll(t, text, "due markers of trimcheck [duty.drainFillPage]", "check or restore [backup.checkReadStamp]")
+	if strings.Contains(text, "markers of settle") || strings.Contains(text, "write lease") {
+		t.Errorf("the slot waits for neither a settlement nor a star:\n%s", text)
+	}
+	later, answer := read("star-0", "star", "serve.claimsReadStreams"), read("star-0", "star", "serve.starGiveAnswer")
+	answer.What, answer.Op, answer.Broke = "give", new(core.Give("star", "")), true
+	wantAll(t, story.Tell(append(all, later, answer), &law.Breach{Law: law.Acked}).Text(), "write lease [serve.rightReadHead]")
+}

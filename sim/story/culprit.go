@@ -22,6 +22,7 @@ const (
 
 // Weights of what may have misled the job.
 const (
+	premiseWeight  = 65 // see addPremises
 	sourceWeight   = 66 // an earlier write that it has read
 	disasterWeight = 79 // harm to the metastore or to a subject, and the deletion of its stream
 )

@@ -116,6 +116,7 @@ func Tell(all []*sim.Event, b *law.Breach) *Story {
 	}
 	s.lead.addFailures(all, add)
 	s.lead.addSources(all, add)
+	s.addPremises(all, add)
 	events = s.dropDistantFaults(all, events)
 	slices.SortStableFunc(events, func(a, b Event) int {
 		return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(b.weight, a.weight))
