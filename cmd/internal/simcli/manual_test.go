@@ -3,6 +3,7 @@ package simcli
 import (
 	"flag"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -54,6 +55,37 @@ func TestReferenceOutputOfTheManual(t *testing.T) {
 			}
 		}
 	}
+}
+
+// README's picture is what its seed draws today, and shows the whole life of both objects.
+func TestReferencePictureOfTheManual(t *testing.T) {
+	const file, stale = "../../../docs/life.svg", "docs/life.svg is stale: run make regenerate PARTS=pages"
+	shown, err := os.ReadFile(file)
+	caption := regexp.MustCompile(`Seed (\d+) of`).FindSubmatch(shown)
+	if caption == nil {
+		t.Fatalf("%s names no seed: %v", file, err)
+	}
+	wholeLife := regexp.MustCompile(`(?s)its star dies.*rewrite it.*when it is rewritten.*its intent.*when it is dead.*At every moment`)
+	first, _ := strconv.Atoi(string(caption[1]))
+	for seed := first; seed < first+100; seed++ {
+		path := filepath.Join(t.TempDir(), "life.svg")
+		_, _, stderr := nova(t, "", "sim", "replay", strconv.Itoa(seed), "--picture", path)
+		drawn, err := os.ReadFile(path)
+		switch isWhole := wholeLife.Match(drawn); {
+		case err != nil:
+			t.Fatal(err, stderr)
+		case isWhole && slices.Equal(drawn, shown):
+			return
+		case !*rewrite:
+			t.Fatal(stale)
+		case isWhole:
+			if err := os.WriteFile(file, drawn, 0o666); err != nil {
+				t.Error(err)
+			}
+			return
+		}
+	}
+	t.Error("no seed shows the whole life of a slot and its settled object")
 }
 
 // excerpt returns the lines of an output that begin with the same word as a shown one, and "…" for the others.
