@@ -77,17 +77,23 @@ func eachQueue(t *testing.T, f func(t *testing.T, q keys.Queue)) {
 // thousand done, one parked with its reason.
 // Spec G8.
 func TestDamagedHeadDoesNotStarve(t *testing.T) {
+	damagedHeadDoesNotStarve(t, 200)
+	damagedHeadDoesNotStarve(t, 1000)
+}
+
+func damagedHeadDoesNotStarve(t *testing.T, good int) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		l := newLab(t)
+		l.Unchecked = good > 200 // Each check lists every marker that is in the wrong shard.
 		head := l.armMarker(q, 0, l.Now-1000)
-		for i := 1; i <= 200; i++ {
+		for i := 1; i <= good; i++ {
 			l.armMarker(q, i, l.Now-500)
 		}
 		l.PutRow(head, "damaged")
 		p := l.startProcess(startPass(q, toyRun(allDone)))
 		p.RunUntilWait()
-		if !p.Done || p.Notes[core.NoteDutyRun] != 200 || p.Notes[core.NoteDutyParked] != 1 {
-			t.Fatalf("done=%v, ran %d of 200, parked %d", p.Done, p.Notes[core.NoteDutyRun], p.Notes[core.NoteDutyParked])
+		if !p.Done || p.Notes[core.NoteDutyRun] != int64(good) || p.Notes[core.NoteDutyParked] != 1 {
+			t.Fatalf("done=%v, ran %d of %d, parked %d", p.Done, p.Notes[core.NoteDutyRun], good, p.Notes[core.NoteDutyParked])
 		}
 		row := l.Row(keys.Park(q, head))
 		ok := row.Rev != 0
@@ -204,20 +210,21 @@ func drainForever[M any](q keys.Queue, run Run[M]) machinetest.Step {
 // C29: draining costs what is ripe, not what stands.
 //
 // Spec SR4: The drain finds due batch markers through schedule rows, which sort by time
-// Spec C29: A million markers stand, ten are due: a pass reads tens of keys, not a million.
-// Spec OR4.
-func TestDrainReadsWhatIsRipe(t *testing.T) {
+// Spec C29, OR4.
+func TestDrainReadsWhatIsRipe(t *testing.T) { drainReadsWhatIsRipe(t, 2000) }
+
+func drainReadsWhatIsRipe(t *testing.T, notDue int) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		if q == keys.GC {
 			t.Skip("every GC marker is ready; few stand")
 		}
 		l := newLab(t)
-		l.Unchecked = true // The markers watch nothing.
-		for i := range 2000 {
+		for i := range notDue {
+			l = l.withoutHistory() // The markers watch nothing.
 			l.armMarker(q, i, l.Now+3_600_000+core.Ms(i))
 		}
 		for i := range 10 {
-			l.armMarker(q, 10_000+i, l.Now-1)
+			l.armMarker(q, notDue+i, l.Now-1)
 		}
 		l.Reads = 0
 		p := l.startProcess(startPass(q, toyRun(allDone)))

@@ -301,16 +301,19 @@ func budgetSettles(t *testing.T) {
 
 // Spec R13: Only bytes that the auditor itself transfers count against its byte budget
 // Spec L7.
-func TestByteBudget(t *testing.T) {
+func TestByteBudget(t *testing.T) { synctest.Test(t, testByteBudget) }
+
+func testByteBudget(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.Bytes = NewBudget(1_000_000, 10_000) })
 	src := random(100_000)
 	f.a.objects["source"] = []byte(src)
 	start := time.Now()
 	for _, key := range []string{"first", "second"} { // the second waits until the first is paid off
 		f.do(t, core.Create(core.Obj{Store: "a", Key: key}, []core.Piece{piece(objA, src, 0, 100_000)}, soonEnough()), core.OK)
+		f.do(t, core.CopyPart(core.Obj{Store: "a", Key: "copy"}, "u", 1, piece(objA, src, 0, 100_000), soonEnough()), core.OK)
 	}
-	if took := time.Since(start); took < 80*time.Millisecond {
-		t.Errorf("took %s", took)
+	if took := time.Since(start).Round(time.Millisecond); took != 100*time.Millisecond {
+		t.Errorf("took %s, want the time of the first body, and none for the copies inside the store", took)
 	}
 }
 

@@ -73,6 +73,17 @@ func testWhatBudgetsAreChargedFor(t *testing.T) {
 		{"the same source again, which is now known not to fit", core.UploadPart(at("o4b"), "u", 2, []core.Piece{piece(large, string(f.a.objects["large"]), 5, 1000)}, soonEnough()), 2, 1000},
 		{"a part that the store copies", core.CopyPart(at("o5"), "u", 1, piece(large, string(f.a.objects["large"]), 0, 200_000), soonEnough()), 1, 0},
 		{"a copy that the store cannot do", core.CopyPart(core.Obj{Store: "b", Key: "o6"}, "u", 1, piece(large, string(f.a.objects["large"]), 0, 200_000), soonEnough()), 2, 200_000},
+		{"the start of an upload", core.CreateUpload(at("o7"), soonEnough()), 1, 0},
+		{"its completion", core.Complete(at("o7"), "u", []string{"tag"}, soonEnough()), 1, 0},
+		{"its abort", core.Abort(at("o7"), "u"), 1, 0},
+		{"a stat", core.Stat(large), 1, 0},
+		{"a footer", core.ReadRange(large, 0, 100), 1, 0},
+		{"a tail", core.ReadTail(large, 100), 1, 0},
+		{"a listing", core.List("a", "o", "", 10), 1, 0},
+		{"a listing of uploads", core.ListUploads(large), 1, 0},
+		{"a chunk that is checked", core.Check(large, 0, 700, checksum(f.a.objects["large"][:700])), 1, 700},
+		{"a chunk from the store", core.Fetch(large, 0, 800, checksum(f.a.objects["large"][:800]), 1), 1, 800},
+		{"a chunk from the cache", core.Fetch(objA, 0, 900, checksum([]byte(src[:900])), 2), 0, 0},
 	} {
 		f.a.copyless, f.b.copyless = false, true
 		f.do(t, x.op, core.OK)
