@@ -3,9 +3,7 @@ package story
 import (
 	"maps"
 	"slices"
-	"strings"
 
-	"nova/core"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/sim"
@@ -30,7 +28,7 @@ func (s *Story) addPremises(all []*sim.Event, add func(int, *Event)) {
 	if s.Breach.Law == law.Drains {
 		for _, queue := range s.waitingQueues(all) {
 			addLast("the last search for due markers of "+queue, func(e *sim.Event) bool {
-				return e.Role == queue && e.Op.Kind == core.KScan && !strings.Contains(e.Path, ".")
+				return e.Role == queue && e.Step == "duty.drainFillPage"
 			})
 		}
 	}
