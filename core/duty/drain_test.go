@@ -218,11 +218,7 @@ func drainReadsWhatIsRipe(t *testing.T, notDue int) {
 		if q == keys.GC {
 			t.Skip("every GC marker is ready; few stand")
 		}
-		l := newLab(t)
-		for i := range notDue {
-			l = l.withoutHistory() // The markers watch nothing.
-			l.armMarker(q, i, l.Now+3_600_000+core.Ms(i))
-		}
+		l := labWithCrowd(t, q, notDue)
 		for i := range 10 {
 			l.armMarker(q, notDue+i, l.Now-1)
 		}

@@ -2,6 +2,7 @@ package duty
 
 import (
 	"math"
+	"slices"
 	"testing"
 
 	"nova/core"
@@ -50,6 +51,32 @@ func TestFiftyRewritesLoseTheirRace(t *testing.T) {
 // withoutHistory returns a lab on the same stores that checks no invariant, and so needs no earlier changes.
 func (l *lab) withoutHistory() *lab {
 	return l.on(&machinetest.Cluster{World: l.World, Env: l.Env, T: l.T, Now: l.Now, Unchecked: true})
+}
+
+// labWithCrowd returns a lab with n markers that are not due and watch nothing. It writes their rows in the
+// order of their keys, because the simulated metastore is a sorted slice.
+func labWithCrowd(t *testing.T, q keys.Queue, n int) *lab {
+	const piece = 1000
+	var markers, schedule []core.Row
+	for first := 0; first < n; first += piece {
+		l := newLab(t)
+		for i := first; i < min(n, first+piece); i++ {
+			l.armMarker(q, i, l.Now+3_600_000+core.Ms(i))
+		}
+		markers = append(markers, l.Rows("due/", keys.PrefixEnd("due/"))...)
+		schedule = append(schedule, l.Rows("sched/", keys.PrefixEnd("sched/"))...)
+	}
+	l := newLab(t)
+	for rows := range slices.Chunk(append(markers, schedule...), piece) {
+		l = l.withoutHistory()
+		for _, row := range rows {
+			l.PutRow(row.Key, row.Val)
+		}
+	}
+	if got := len(l.Keys("due/")); got != n {
+		t.Fatalf("%d markers, want %d", got, n)
+	}
+	return l
 }
 
 // Spec C29: A million markers stand, ten are due: a pass reads tens of keys, not a million.
