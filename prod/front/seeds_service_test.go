@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/internal/steptest"
+	"nova/internal/wait"
 	"nova/prod/front"
 	"nova/prod/internal/access"
 	"nova/prod/internal/tenant"
@@ -123,6 +124,8 @@ const slowHeader = "Test-Slow"
 type slowWriter struct {
 	http.ResponseWriter
 	pause time.Duration
+	ctx   context.Context // ends when the client leaves
+	stops func() bool     // the server of an HTTP/1 connection
 }
 
 func (w *slowWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
@@ -131,11 +134,16 @@ func (w *slowWriter) WriteHeader(status int) {
 	if status != http.StatusOK { // The proxy may be about to flush it, and a wait for its mutex would stop the clock.
 		w.pause = 0
 	}
+	if status >= http.StatusOK && w.stops() { // The next process would not inherit a connection whose reading was cut off.
+		w.Header().Set("Connection", "close")
+	}
 	w.ResponseWriter.WriteHeader(status)
 }
 
 func (w *slowWriter) Write(b []byte) (int, error) {
-	time.Sleep(w.pause)
+	if w.pause > 0 {
+		_ = wait.Sleep(w.ctx, w.pause) // The write reports that the client has left.
+	}
 	return w.ResponseWriter.Write(b)
 }
 

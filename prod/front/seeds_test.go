@@ -146,13 +146,12 @@ func (s *seed) serve(c front.Config) *seedServer {
 				s.Errorf("the handler panics: %v", p)
 			}
 		}()
-		if pause, err := time.ParseDuration(r.Header.Get(slowHeader)); err == nil {
-			r.Header.Del(slowHeader)
-			w = &slowWriter{w, pause}
-		}
-		var h http.Handler
-		s.Locked(func() { h = v.handler })
-		h.ServeHTTP(w, r)
+		pause, _ := time.ParseDuration(r.Header.Get(slowHeader)) // Most clients have none.
+		r.Header.Del(slowHeader)
+		var now seedServer
+		s.Locked(func() { now = *v })
+		stops := func() bool { return r.ProtoMajor == 1 && now.config.Ending.Err() != nil }
+		now.handler.ServeHTTP(&slowWriter{w, pause, r.Context(), stops}, r)
 	})
 	front.Speak(server)
 	go func() { _ = server.Serve(v.listener) }()                  // It ends only by Close,
