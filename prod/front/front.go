@@ -258,6 +258,9 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request, status int, m s
 
 func sendAnswer(w http.ResponseWriter, r *http.Request, status int, m s2.Media, body []byte) error {
 	packed, header := body, w.Header()
+	if r.ProtoMajor == 1 && r.Context().Err() != nil { // After a read has timed out, net/http cancels the connection's later requests too.
+		header.Set("Connection", "close")
+	}
 	if len(body) >= bufferedAnswer {
 		var c s2.Compression
 		if packed, c = s2.AnswerCompression(r.Header).Compress(body); c != s2.NoCompression {
