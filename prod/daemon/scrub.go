@@ -286,7 +286,7 @@ func (s *scrub) checkCopies(ctx context.Context, objects [][]core.Obj, needed fu
 		if m.Intact {
 			s.intact.add(key)
 		}
-		if needed != nil && m.Unknown != nil && len(m.Unknown)+len(m.Bad) == len(stores) {
+		if needed != nil && m.Unknown != nil && !m.Intact && needed(key) {
 			s.Unchecked++
 		}
 		if m.Bad == nil || needed != nil && !needed(key) || slices.ContainsFunc(s.Copies, func(d DamagedObject) bool { return d.Object == key }) {
@@ -300,6 +300,9 @@ func (s *scrub) checkCopies(ctx context.Context, objects [][]core.Obj, needed fu
 		}
 		if len(m.Unknown) > len(checks[i].Unknown) { // A lack of answers does not refute the first check.
 			m.Bad = checks[i].Bad
+		}
+		if first := checks[i]; needed != nil && !m.Intact && !first.Intact && first.Unknown == nil { // The other stores lack it.
+			m.Bad = stores
 		}
 		if m.Bad != nil && s.admit(len(s.Copies), m.Recorded, &s.room[1]) {
 			s.Copies = append(s.Copies, describeCopies(key, format.DamagedCopies{Stores: stores, Bad: m.Bad, Since: WallClock()}))

@@ -68,12 +68,16 @@ func (s *clusterSeed) damageBackup() []core.Obj {
 	if s.oneIn(3, "no damage") {
 		return nil
 	}
-	all := s.objects(oneOf(s, "kind", keys.LogsPrefix, keys.ManifestsPrefix, keys.PartsPrefix))
+	kind := oneOf(s, "kind", keys.LogsPrefix, keys.ManifestsPrefix, keys.PartsPrefix)
+	all := s.objects(kind)
 	newest := all[len(all)-1].Key
 	copies := slices.DeleteFunc(all, func(o core.Obj) bool { return o.Key != newest })
 	copies = copies[:1+s.below("copies", len(copies))]
 	for _, o := range copies {
 		s.damage(o, "damaged")
+	}
+	if len(copies) > 1 && len(copies) == len(s.config.buckets()) && kind == keys.PartsPrefix && s.oneIn(2, "one is absent") {
+		s.damage(copies[0], "")
 	}
 	return copies
 }

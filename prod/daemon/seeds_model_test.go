@@ -94,7 +94,6 @@ func newClusterSeed(c *steptest.Case, layouts ...string) *clusterSeed {
 	s.config.S3 = s3store.Config{Cloud: &seedCloud{buckets: s.buckets}, Dial: dialDate}
 	if layout == "a/a" {
 		s.config.S3 = s3store.Config{Backend: s.buckets["a"]}
-		s.must(UseSinglePuts(&s.config.Dials))
 	}
 	s.useEmptyMetastore()
 	return s
