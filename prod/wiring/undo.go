@@ -41,6 +41,10 @@ func checkCluster(on *daemon.Cluster, api *front.Config, answer http.ResponseWri
 		}
 		is.Prefix, is.Room = &rights.AutoPrefix, on.DiskRoom()
 		answer.Header().Set(client.ClusterHeader, is.Encode())
+	} else if !s2.HasCode(err, s2.CodeAuthn) { // The handler refuses a wrong token.
+		// Its own check may succeed, and an answer without the header says that the token has no prefix.
+		refuse(answer, err)
+		return false
 	}
 	return true
 }
