@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -114,7 +115,7 @@ func (s *clusterSeed) checkCopies(replicas []core.Obj, found *Scrubbed) {
 func (s *clusterSeed) verify() {
 	o := VerifyOptions{Quick: s.oneIn(3, "quick"), Report: s.oneIn(2, "report"), Again: time.Millisecond}
 	o.BytesPerSecond = oneOf(s, "rate", 0, 1e7)
-	s.query(s.inCluster(func(ctx context.Context, c *Cluster) error {
+	run := s.inCluster(func(ctx context.Context, c *Cluster) error {
 		o.Position = cmp.Or(o.Position, &VerifyPosition{}) // A run goes on from one that has failed.
 		v, err := c.Verify(ctx, o)
 		if err != nil {
@@ -131,7 +132,12 @@ func (s *clusterSeed) verify() {
 			s.expect(int(recorded.Count) == len(v.Breaches), "%v is recorded as %+v", v.Breaches, recorded)
 		}
 		return err
-	}))
+	})
+	if s.oneIn(4, "only chunks cannot be read") { // Nothing interrupts this run, so it may reach a verdict.
+		prefix := "a open " + s.folder + oneOf(s, "folder", keys.SlotsPrefix, "data/")
+		s.attempt(commandFault{kind: lostRequest, after: -1, most: math.MaxInt, prefix: prefix}, run)
+	}
+	s.query(run)
 }
 
 func (s *clusterSeed) missing(c *Cluster) (all []MissingRange) {
