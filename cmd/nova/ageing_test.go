@@ -156,9 +156,10 @@ func fitsBucket(a *agedServer, p agedPeriod) {
 	a.atMost(1.05, "fetches of each slot", p.sent("GET", keys.SlotsPrefix)/p.sent("PUT", keys.SlotsPrefix))
 }
 
-// fitsDisk holds those on a directory.
+// fitsDisk holds those on a directory. The inodes are near their peak, just before all streams merge six objects
+// into one. Each of those has a folder, since its key has the epoch of its first record.
 func fitsDisk(a *agedServer, _ agedPeriod) {
-	a.atMost(600_000, "inodes", float64(a.scale*a.countObjects(erasedText).inodes))
+	a.atMost(750_000, "inodes", float64(a.scale*a.countObjects(erasedText).inodes))
 	a.atMost(80, "MB of lasting rows", float64(a.scale*a.countRows().lastingBytes)/1e6)
 }
 
