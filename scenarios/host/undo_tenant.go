@@ -72,8 +72,13 @@ func (r *run) undoAsTenant(fillDisk func()) {
 
 // eventually is that of the run, and does not count the time with faults.
 func (o *tenantsUndo) eventually(what string, holds func() bool) {
-	for began := time.Now(); !holds(); time.Sleep(200 * time.Millisecond) {
-		if o.r.net.allows(tenantWaits, o.r.net.faulty.Load() || o.r.net.isOngoing(metastoreLost)) {
+	isFaulty := func() bool { return o.r.net.faulty.Load() || o.r.net.isOngoing(metastoreLost) }
+	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+		wasFaulty := isFaulty() // One try can outlast both the faults and the bound.
+		if holds() {
+			return
+		}
+		if o.r.net.allows(tenantWaits, wasFaulty || isFaulty()) {
 			began = time.Now()
 		} else if time.Since(began) > recoverWithin {
 			o.r.s.blame(fmt.Sprintf("not within %v: %s", recoverWithin, what))
