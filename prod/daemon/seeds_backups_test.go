@@ -30,7 +30,7 @@ func TestSeedsOfBackups(t *testing.T) {
 			s.backUp()
 		}
 		s.write()
-		switch oneOf(s, "use", "restore", "restore", "restore", "restore", "check", "check absent", "past", "past") {
+		switch oneOf(s, "use", "restore", "restore", "restore", "restore", "check", "check absent", "past", "past", "ask") {
 		case "restore":
 			damaged := s.damageBackup()
 			s.restore(len(damaged) == len(s.config.buckets()) && strings.HasPrefix(damaged[0].Key, keys.LogsPrefix))
@@ -40,6 +40,8 @@ func TestSeedsOfBackups(t *testing.T) {
 			s.checkAbsent()
 		case "past":
 			s.readPast()
+		case "ask":
+			s.findRunning()
 		}
 	}))
 }
@@ -143,6 +145,18 @@ func (s *clusterSeed) copyPause() (lasts bool) {
 	key := keys.PauseObject(keys.GC, p.Until)
 	s.setObject(core.Obj{Store: "a", Key: key}, format.Seal(key, p.Encode()))
 	return p.Until > WallClock()
+}
+
+// findRunning requires that no failure to get an answer is taken for silence.
+func (s *clusterSeed) findRunning() {
+	defer Contend(s.config, RestoreOptions{}, true).Close()
+	time.Sleep(100 * time.Millisecond) // It opens the buckets before any fault.
+	f := s.lastingFault(oneOf(s, "fault", lostRequest, rejection), oneOf(s, "verb", "list", "read"), keys.AnswersPrefix)
+	s.attempt(f, func(ctx context.Context) error {
+		alive, err := FindRunning(ctx, s.config, s.membership())
+		s.expect(err != nil || len(alive) > 0, "a running process is overlooked")
+		return err
+	})
 }
 
 func (s *clusterSeed) drawRestoreOptions() (o RestoreOptions) {
@@ -297,4 +311,23 @@ func (s *clusterSeed) readPast() {
 		s.expect(s.disturbed() || len(s.objects(keys.HoldsPrefix)) == 1, "a release leaves %v", s.objects(keys.HoldsPrefix))
 		return err
 	})
+	if o.Until == then && hold.For > 0 {
+		s.holdThroughOutage(o, hold)
+	}
+}
+
+// holdThroughOutage requires that a hold is renewed once its bucket is back.
+func (s *clusterSeed) holdThroughOutage(o RestoreOptions, hold Hold) {
+	p, err := HoldPast(s.Context(), s.config, o, hold)
+	s.must(err)
+	defer p.Close()
+	bringBack := s.takeDown(oneOf(s, "bucket", s.config.Buckets[core.Standard]...))
+	time.Sleep(oneOf(s, "outage", hold.For/3, hold.For))
+	bringBack()
+	time.Sleep(hold.For)
+	all := s.objects(keys.HoldsPrefix)
+	s.expect(slices.ContainsFunc(all, func(x core.Obj) bool {
+		h, err := keys.ParseHold(x.Key)
+		return err == nil && h.Confirmed && h.Until > WallClock()
+	}), "the hold of a running recovery has ended: %v", all)
 }

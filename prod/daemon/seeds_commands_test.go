@@ -46,6 +46,12 @@ func (s *clusterSeed) drawFault(requests int) commandFault {
 	}
 }
 
+// lastingFault hits all requests of one verb for some keys of the first bucket.
+// Nothing interrupts the command, so it may reach a verdict.
+func (s *clusterSeed) lastingFault(kind faultKind, verb, prefix string) commandFault {
+	return commandFault{kind: kind, after: -1, most: math.MaxInt, prefix: "a " + verb + " " + s.folder + prefix}
+}
+
 func (s *clusterSeed) faultOf(name string) faultKind {
 	s.Lock()
 	defer s.Unlock()

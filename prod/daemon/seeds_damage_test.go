@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +15,7 @@ import (
 
 	"nova/core"
 	"nova/core/admin"
+	"nova/core/backup"
 	"nova/core/keys"
 	"nova/internal/steptest"
 )
@@ -28,6 +29,10 @@ func TestSeedsOfDamage(t *testing.T) {
 			return
 		}
 		s.drawHistory()
+		s.verifyOneChange()
+		if s.oneIn(3, "a repair stops halfway") && s.repairPartly() {
+			return
+		}
 		for range s.below("damages", 5) {
 			s.damageRecords()
 		}
@@ -133,11 +138,24 @@ func (s *clusterSeed) verify() {
 		}
 		return err
 	})
-	if s.oneIn(4, "only chunks cannot be read") { // Nothing interrupts this run, so it may reach a verdict.
-		prefix := "a open " + s.folder + oneOf(s, "folder", keys.SlotsPrefix, "data/")
-		s.attempt(commandFault{kind: lostRequest, after: -1, most: math.MaxInt, prefix: prefix}, run)
+	if s.oneIn(4, "only chunks cannot be read") {
+		s.attempt(s.lastingFault(lostRequest, "open", oneOf(s, "folder", keys.SlotsPrefix, "data/")), run)
 	}
 	s.query(run)
+}
+
+// verifyOneChange changes one batch for a while. No other damage then explains a breach.
+func (s *clusterSeed) verifyOneChange() {
+	b := oneOf(s, "batch", s.batches...)
+	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
+		for _, o := range b.replicas {
+			defer s.setObject(o, s.object(o))
+			s.setObject(o, strings.Replace(s.object(o), b.body, strings.ToUpper(b.body), 1))
+		}
+		v, err := c.Verify(ctx, VerifyOptions{Again: time.Millisecond})
+		s.expect(err != nil || !v.OK, "verify overlooks a change of %v", b)
+		return err
+	}))
 }
 
 func (s *clusterSeed) missing(c *Cluster) (all []MissingRange) {
@@ -274,6 +292,35 @@ func (s *clusterSeed) repair() {
 		}
 		return nil
 	}))
+}
+
+// repairPartly deletes the settled objects of several streams, and refuses the new ones of one stream.
+// No restore may undo what a repair has done before it fails.
+func (s *clusterSeed) repairPartly() (applies bool) {
+	settled := slices.DeleteFunc(s.live(), func(b *seedBatch) bool { return !b.isSettled() })
+	if !slices.ContainsFunc(settled, func(b *seedBatch) bool { return b.stream != settled[0].stream }) {
+		return false
+	}
+	for _, b := range settled {
+		s.damage(b.replicas[0], "")
+	}
+	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
+		return c.Scrub(ctx, ScrubOptions{Report: true}, &Scrubbed{})
+	}))
+	o, before := oneOf(s, "repair", RepairOptions{Rebuild: true}, RepairOptions{AcceptLoss: true}), s.rows(keys.RefsRange())
+	run := s.inCluster(func(ctx context.Context, c *Cluster) error {
+		_, failure := c.RepairBuckets(ctx, o)
+		list, err := c.listBackups(ctx)
+		s.must(err)
+		for _, ref := range s.rows(keys.RefsRange()) {
+			s.expect(slices.Contains(before, ref) || ref.Rev <= list.Backups[backup.Retained-1].Rev, "a backup lacks %q: %v", ref.Key, failure)
+		}
+		return failure
+	})
+	s.attempt(s.lastingFault(rejection, "write", path.Dir(oneOf(s, "refused", settled...).replicas[0].Key)), run)
+	s.once(run)
+	s.expect(len(s.live(unreadable)) == 0, "a repeated repair leaves %v", s.live(unreadable))
+	return true
 }
 
 // reclaim leaks a foreign object, and a copy of a settled one. Only a copy that no record needs may be taken.
