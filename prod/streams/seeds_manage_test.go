@@ -308,6 +308,10 @@ func (s *seed) list() {
 	l := s2.List{Prefix: steptest.Pick(s.Case, "prefix", "", "", "a", "t"), Limit: steptest.Pick(s.Case, "limit", 9, 1, 2)}
 	l.StartAfter = steptest.Pick(s.Case, "after", "", "", "a", "t0", basinName)
 	kind := steptest.Pick(s.Case, "of", "streams", "basins", "access-tokens")
+	if s.either("starts before the prefix") { // The other names lie between the two.
+		l.StartAfter, l.Prefix = "0", map[string]string{"streams": "c", "basins": "test-o", "access-tokens": "t1"}[kind]
+		l.Limit = 1
+	}
 	q, op := s.ask("GET", "/"+kind+"?"+l.Query().Encode(), ""), s2.Op("list-"+kind)
 	q.needs("", "", op)
 	names, shows := maps.Keys(s.tokens), func(id string) bool { return s.tokens[id].valid }

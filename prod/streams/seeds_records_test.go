@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,6 +42,7 @@ func (q *question) opens(op s2.Op) *modelStream {
 		q.creates(b, m, next)
 		creates := reads && !q.old && b.config.CreateStreamOnRead || !reads && b.config.CreateStreamOnAppend
 		q.refuse(q.recovery != "" || !creates, s2.CodeStreamNotFound)
+		q.mayRefuse(b.deleting, s2.CodeStreamNotFound) // Such a basin creates none.
 		m = next
 	}
 	if op != s2.OpCheckTail {
@@ -106,6 +108,15 @@ func (s *seed) append() {
 	} else if s.rarely("conditional") {
 		in.MatchSeqNum = new(start + uint64(s.Below("ahead", 2)))
 		q.refuse(*in.MatchSeqNum != start, mismatch)
+	}
+	mayFence, mayTrim := q.token.allows("", "", s2.OpFence), q.token.allows("", "", s2.OpTrim)
+	if op == s2.OpAppend && (!mayFence || !mayTrim) != s.rarely("mixed") { // A command that changes nothing, mostly a forbidden one.
+		i, needed, command := s.Below("at", len(bodies)+1), s2.OpTrim, trimRecord(0)
+		if !mayFence || mayTrim && s.either("a fence") {
+			needed, command.Record = s2.OpFence, s2.Command{Name: s2.Fence}.Record()
+		}
+		q.needs(s.at.Basin, s.at.Stream, needed)
+		in.Records, bodies = slices.Insert(in.Records, i, command), slices.Insert(bodies, i, "")
 	}
 	if s.either("dated") {
 		for i := range in.Records {

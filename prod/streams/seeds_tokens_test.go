@@ -29,6 +29,9 @@ func (s *seed) issue() {
 	id, life := steptest.Pick(s.Case, "id", "t0", "t1"), steptest.Pick(s.Case, "life", 0, time.Hour, 48*time.Hour, time.Second)
 	t := &modelToken{valid: true, basins: steptest.Pick(s.Case, "basins", "", "test-b"), streams: steptest.Pick(s.Case, "streams", "", "a")}
 	t.lacks = steptest.Pick(s.Case, "lacks", append([]s2.Op{s2.OpCheckTail, s2.OpCreateBasin, s2.OpGetStreamConfig}, s2.AllOps()...)...)
+	if s.either("lacks a kind of record") {
+		t.lacks = steptest.Pick(s.Case, "kind", s2.OpTrim, s2.OpFence, s2.OpAppend)
+	}
 	if life > 0 {
 		t.expires = new(time.Now().Add(life).Truncate(time.Millisecond))
 	}
