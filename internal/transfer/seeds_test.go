@@ -35,6 +35,7 @@ func TestSeedsOfTransfers(t *testing.T) {
 			s.copy()
 		}
 		s.copyBesideATrim()
+		s.copyOntoSimilar()
 	}))
 }
 
@@ -325,16 +326,46 @@ func (s *copySeed) copyBesideATrim() {
 		source.link.fault = &linkFault{part: "GET /v1/streams/", how: "meanwhile"}
 		source.link.fault.meanwhile = func() { _ = stream.Trim(s.Context(), below) } // The direct link does not fail.
 		source.link.fault.left.Store(int64(s.Below("after request", 4)))
-		c := Copier{Parallel: 1, Report: func(text string) { s.Log(text) }}
-		c.Source = func(string) (*client.Client, error) { return source.link.client(0), nil }
-		c.Target = func(string) (*client.Client, error) { return target.link.client(0), nil }
-		must(s, c.Copy(s.Context(), name, name))
+		c := s.copyStream(source, target, name)
 		after, isClean := target.state(s.Case, name), c.Progress.Problems.Load() == 0
 		hasGap := before.records[before.tail-1].isData && c.Progress.Skipped.Load() > 0
 		if isClean && (hasGap || after.tail < ack.End.SeqNum) || after.tail > before.tail && after.token != fence.Token {
 			s.Fatalf("the copy of %v goes from %v to %v; clean: %t", source.state(s.Case, name), before, after, isClean)
 		}
 	}
+}
+
+// copyOntoSimilar resumes a copy whose target may differ from its source in one part of one record.
+func (s *copySeed) copyOntoSimilar() {
+	name, source, target := seedNames[0], newPeer(rule{}), newPeer(rule{})
+	record := func(timestamp uint64, header, value, body string) client.Record {
+		r := client.Text(body)
+		r.Timestamp, r.Headers = &timestamp, []s2.Header{{Name: []byte(header), Value: []byte(value)}}
+		return r
+	}
+	originals := slices.Repeat([]client.Record{record(1, "n", "v", "b")}, 3)
+	similar := slices.Clone(originals[s.Below("lacks", 3):])
+	similar[s.Below("differs at", len(similar))] = steptest.Pick(s.Case, "in",
+		record(2, "n", "v", "b"), record(1, "?", "v", "b"), record(1, "n", "?", "b"), record(1, "n", "v", "?"), originals[0])
+	for p, records := range map[*peer][]client.Record{source: originals, target: similar} {
+		stream := p.direct.client(0).Stream(basin, name.Stream)
+		must(s, stream.Create(s.Context(), keeping(0, 0)))
+		_, err := stream.Append(s.Context(), client.Batch{Records: records})
+		must(s, err)
+	}
+	before, isClean := target.state(s.Case, name), s.copyStream(source, target, name).Progress.Problems.Load() == 0
+	after := target.state(s.Case, name)
+	if isClean != reflect.DeepEqual(similar, originals[:len(similar)]) || !isClean && !reflect.DeepEqual(before, after) {
+		s.Fatalf("the copy of %v goes from %v to %v; clean: %t", source.state(s.Case, name), before, after, isClean)
+	}
+}
+
+func (s *copySeed) copyStream(source, target *peer, name Name) *Copier {
+	c := &Copier{Parallel: 1, Report: func(text string) { s.Log(text) }}
+	c.Source = func(string) (*client.Client, error) { return source.link.client(0), nil }
+	c.Target = func(string) (*client.Client, error) { return target.link.client(0), nil }
+	must(s, c.Copy(s.Context(), name, name))
+	return c
 }
 
 // Two addresses are of one server if they have the same host and port, however those are spelled.
