@@ -310,16 +310,22 @@ func (r *run) newMemory() *daemon.Memory {
 
 // checkReturned requires that every process, however it has ended, comes to return its memory for requests.
 func (r *run) checkReturned() {
+	names := []string{"Requests", "Bodies", "ForwardedRequests", "ForwardedBodies", "Answers", "Reads", "Sessions"}
+	var leak string
 	r.eventually("every process that has ended has returned the memory of its requests", func() bool {
+		leak = ""
 		for _, m := range r.memories {
-			for _, pool := range []*budget.Pool{m.Requests, m.Bodies, m.ForwardedRequests, m.ForwardedBodies, m.Answers, m.Reads, m.Sessions} {
-				if pool.UsedBytes() != 0 {
-					return false
+			for i, pool := range []*budget.Pool{m.Requests, m.Bodies, m.ForwardedRequests, m.ForwardedBodies, m.Answers, m.Reads, m.Sessions} {
+				if used := pool.UsedBytes(); used != 0 {
+					leak = fmt.Sprintf("%d bytes of Memory.%s are still on loan", used, names[i])
 				}
 			}
 		}
-		return true
+		return leak == ""
 	})
+	if leak != "" {
+		r.s.blame(leak)
+	}
 }
 
 // dial reaches the star that is at a node now.
