@@ -154,7 +154,7 @@ func (o *repairer) park() command {
 		if batches := slices.DeleteFunc(slices.Clone(markers), func(row core.Row) bool { return !strings.HasPrefix(row.Key, "due/denorm/") }); wantsBatch {
 			markers = batches
 		}
-		if len(markers) == 0 {
+		if len(markers) == 0 || o.s.world.Meta.NoSpace() { // A full metastore may apply a write that it refuses.
 			return false
 		}
 		row := pick(o.draw, markers...)
