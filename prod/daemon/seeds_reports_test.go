@@ -131,7 +131,7 @@ func (s *clusterSeed) resume(q keys.Queue) {
 }
 
 func (s *clusterSeed) pauseAndResume() {
-	q := keys.Queue(s.below("queue", int(keys.Queues)))
+	q := keys.Queue(s.below("queue", keys.Queues))
 	s.pause(q)
 	s.resume(q)
 }

@@ -87,7 +87,7 @@ type bodyReader struct {
 
 func (r *bodyReader) Read(b []byte) (int, error) {
 	n, err := r.ReadCloser.Read(b)
-	if err != nil && err != io.EOF && r.c != NoCompression {
+	if err != nil && err != io.EOF && r.c != NoCompression { //nolint:errorlint // Only io.EOF itself is the end.
 		err = unpackError(r.c, err)
 	}
 	return n, err

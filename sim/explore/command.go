@@ -71,7 +71,8 @@ func (c *Command) Do(out io.Writer) error {
 	close(next)
 	workers.Wait()
 	if all.worlds > 1 {
-		fmt.Fprintln(out, all.line(cputime.Used()-began))
+		_, err := fmt.Fprintln(out, all.line(cputime.Used()-began))
+		failed = append(failed, err)
 	}
 	return errors.Join(failed...)
 }
