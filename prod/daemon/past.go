@@ -50,7 +50,10 @@ func HoldPast(ctx context.Context, c Config, o RestoreOptions, h Hold) (*Past, e
 		err = p.restore(ctx, &o)
 	}
 	if err == nil {
-		p.cluster.identity.Stores = p.cluster.Stores.ByClass[core.Standard] // CheckHome wants the home first.
+		// CheckHome wants the home first. A renewal of the hold reads the identity too.
+		p.hold.turn <- struct{}{}
+		p.cluster.identity.Stores = p.cluster.Stores.ByClass[core.Standard]
+		<-p.hold.turn
 		p.Session, err = p.cluster.newSession(nil, func() core.Ms { return o.Until })
 	}
 	if err != nil {
