@@ -144,22 +144,22 @@ func (a *agedServer) settled(name string) (id uint64, objects, bytes int64) {
 
 // agedObjects is the slots and settled objects of a store, live or dead.
 type agedObjects struct {
-	inodes, bytes int64 // a bucket has no folders
-	withText      int
+	inodes, bytes int64    // a bucket has no folders
+	withText      []string // keys
 }
 
 func (a *agedServer) countObjects(text string) (all agedObjects) {
-	add := func(object string) {
+	add := func(key, object string) {
 		all.inodes, all.bytes = all.inodes+1, all.bytes+int64(len(object))
 		if strings.Contains(object, text) {
-			all.withText++
+			all.withText = append(all.withText, key)
 		}
 	}
 	if a.disk == nil {
 		a.stores.Locked(func() {
 			bucket := a.stores.World.Bucket(agedBucket)
 			for i := range bucket.Len() {
-				add(bucket.Object(i).Body.Read(0, bucket.Object(i).Size()))
+				add(bucket.Object(i).Key, bucket.Object(i).Body.Read(0, bucket.Object(i).Size()))
 			}
 		})
 		return all
@@ -185,7 +185,7 @@ func (a *agedServer) countObjects(text string) (all agedObjects) {
 			a.must(err)
 		}
 		a.must(f.Close())
-		add(string(object))
+		add(left[0], string(object))
 	}
 	return all
 }

@@ -67,7 +67,7 @@ func TestAServerAgesForWeeks(t *testing.T) {
 	runAgeing(t, map[string]ageing{
 		"service":        {onBucket, 20, listOf(smallService(20)), steady, weeks, 0, listOf(costsAtMost(17), isHealthy)},
 		"sensors-bucket": {onBucket, 500, listOf(sensors(500, 10)), aDay, weeks, erasedInBucket, ofSensors},
-		"sensors-disk":   {"", 2000, listOf(sensors(2000, 20)), aDay, weeks, erasedOnDisk, listOf(fitsDisk, isHealthy)},
+		"sensors-disk":   {"", 2000, listOf(sensors(2000, 20)), aDay, 29 * aDay, erasedOnDisk, listOf(fitsDisk, isHealthy)},
 		"few-bucket":     {onBucket, 1, listOf(slowLog(), chats()), aDay, weeks, erasedInBucket, listOf(isHealthy)},
 		"few-disk":       {"", 1, listOf(slowLog(), chats()), aDay, weeks, erasedOnDisk, listOf(isHealthy)},
 
@@ -156,10 +156,9 @@ func fitsBucket(a *agedServer, p agedPeriod) {
 	a.atMost(1.05, "fetches of each slot", p.sent("GET", keys.SlotsPrefix)/p.sent("PUT", keys.SlotsPrefix))
 }
 
-// fitsDisk holds those on a directory. The inodes are near their peak, just before all streams merge six objects
-// into one. Each of those has a folder, since its key has the epoch of its first record.
+// fitsDisk holds those on a directory. Most objects have a folder, since a key has the epoch of the first record.
 func fitsDisk(a *agedServer, _ agedPeriod) {
-	a.atMost(750_000, "inodes", float64(a.scale*a.countObjects(erasedText).inodes))
+	a.atMost(600_000, "inodes", float64(a.scale*a.countObjects(erasedText).inodes))
 	a.atMost(80, "MB of lasting rows", float64(a.scale*a.countRows().lastingBytes)/1e6)
 }
 
@@ -199,10 +198,21 @@ func (g ageing) erase(a *agedServer) {
 	}
 	a.live(g.loads, time.Minute) // A record without a ref yet would stay until the age cap.
 	a.must(a.stream(name).Delete(a.Context()))
-	before := a.countObjects(erasedText).withText
+	if len(a.countObjects(erasedText).withText) == 0 {
+		a.Fatal("no object has the records of the deleted stream")
+	}
 	a.live(g.loads, g.erasedWithin)
-	if after := a.countObjects(erasedText).withText; before == 0 || after > 0 {
-		a.Errorf("%d objects had records of a deleted stream, and %v later %d have", before, g.erasedWithin, after)
+	var late time.Duration
+	for ; late < time.Hour; late += time.Minute { // How late they are tells the cause.
+		left := a.countObjects(erasedText).withText
+		if len(left) == 0 {
+			break
+		}
+		a.Logf("%v after its deletion, the stream's records are in %q", g.erasedWithin+late, left)
+		a.live(g.loads, time.Minute)
+	}
+	if late > 0 {
+		a.Errorf("the erasure takes longer than %v", g.erasedWithin)
 	}
 }
 

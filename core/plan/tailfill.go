@@ -15,6 +15,9 @@ const (
 	// objectsPerPolicy is into how many objects the time of an age policy is divided. An object is
 	// deleted only once its newest record has expired.
 	objectsPerPolicy = 20
+	// An object of up to smallFloors times Dials.TailFillFloor is merged once it grows by 1/smallGrowth.
+	// Copying it is cheap beside its entry and its inodes, and most streams have no larger one.
+	smallFloors, smallGrowth = 64, 3
 )
 
 // Pass takes the next ref of the stream that lies before Rows.
@@ -54,9 +57,9 @@ func (c *Candidates) fillTail(d *core.Dials, st *core.Stores, o *Output, rows []
 	o.revise(st, index)
 }
 
-// countMerged returns how many of the last entries of tail are merged with rows: the most that are small
-// together, or whose largest is no larger than all that follows it. So an object doubles with each copy,
-// and a stream gains about one object each time it doubles.
+// countMerged returns how many of the last entries of tail are merged with rows: the most that are within
+// the floor together, or whose largest grows enough by all that follows it. So the copies of a byte and
+// the objects of a stream grow with the logarithm of its size.
 func (c *Candidates) countMerged(d *core.Dials, tail []format.Entry, rows []RefRow) (merged int) {
 	added := objectSize(rows, c.Watermark)
 	var copied, largest, afterLargest int64
@@ -78,7 +81,7 @@ func (c *Candidates) countMerged(d *core.Dials, tail []format.Entry, rows []RefR
 			merged = n
 		case c.leavesToExpire(d, e, rows, added):
 			return merged
-		case copied <= d.TailFillFloor, largest <= afterLargest && copied+added < triggersPerObject*d.SizeTrigger:
+		case copied <= d.TailFillFloor, afterLargest >= c.leastGrowth(d, largest) && copied+added < triggersPerObject*d.SizeTrigger:
 			merged = n
 		}
 		if e.LiveFrom > e.First { // Its object may lack the records below, and all earlier ones are dead.
@@ -86,6 +89,15 @@ func (c *Candidates) countMerged(d *core.Dials, tail []format.Entry, rows []RefR
 		}
 	}
 	return merged
+}
+
+// leastGrowth is how many bytes make it worth copying an object. Usually it must double. An age policy
+// keeps objectsPerPolicy objects anyway, so merging small ones sooner would save little.
+func (c *Candidates) leastGrowth(d *core.Dials, size int64) int64 {
+	if c.MaxAge == 0 && size/smallFloors < d.TailFillFloor {
+		return size / smallGrowth
+	}
+	return size
 }
 
 // leavesToExpire reports whether an age policy makes an object complete. An old one would keep expired

@@ -23,17 +23,20 @@ type yearLoad struct {
 	overtaken int
 	copies    float64 // budget: bytes written for each byte stored
 	rowBytes  int     // budget: mean size of the stream's refs in the last month; 0: none
+	// firstMonth is the budget of objects at any time in that month; 0: none.
+	firstMonth int
 }
 
 // The planner alone ages a stream for a year. A directory rewrites after five minutes. A bucket does
 // after a day, or sooner if the stream is spread over many slots or the metastore needs room.
 func TestAYearOfRewrites(t *testing.T) {
 	tier.Computing(t)
-	const deviceRows = 80_000_000/50_000 - 900 // 50,000 streams in 80 MB, less a stream's other rows
+	const deviceRows = 80_000_000/50_000 - 900     // 50,000 streams in 80 MB, less a stream's other rows
+	const deviceObjects = (600_000/50_000 - 3) / 2 // As many in 600,000 inodes: each object may have its own folder.
 	for name, load := range map[string]yearLoad{
 		"log on a directory":    {appendsADay: 1440, recordBytes: 1000, fewest: 5, most: 6, copies: 10},
 		"log on a bucket":       {appendsADay: 1440, recordBytes: 1000, fewest: 400, most: 600, overtaken: 2, copies: 10},
-		"device on a directory": {appendsADay: 48, recordBytes: 100, fewest: 1, most: 1, copies: 20, rowBytes: deviceRows},
+		"device on a directory": {appendsADay: 48, recordBytes: 100, fewest: 1, most: 1, copies: 20, rowBytes: deviceRows, firstMonth: deviceObjects},
 		"device on a bucket":    {appendsADay: 48, recordBytes: 100, fewest: 9, most: 12, overtaken: 3, copies: 10, rowBytes: deviceRows},
 		"chats on a directory":  {appendsADay: 100, recordBytes: 200, fewest: 8, most: 12, copies: 10},
 		"chats on a bucket":     {appendsADay: 100, recordBytes: 200, fewest: 80, most: 120, copies: 10},
@@ -58,10 +61,11 @@ func (load yearLoad) run(t *testing.T) {
 		}
 		for _, row := range rows {
 			s.rewrite(row)
+			if n := s.entries(); load.firstMonth > 0 && today <= month && n > load.firstMonth {
+				t.Fatalf("day %d: %d objects, want at most %d", today, n, load.firstMonth)
+			}
 		}
-		var stored int64
-		objects, stored = s.objects()
-		copies = float64(s.written) / float64(stored)
+		objects, copies = s.entries(), float64(s.written)/float64(s.stored())
 		if most := 16 + int(s.next)/8192; copies > load.copies || objects > most {
 			t.Fatalf("day %d: %.1f copies of a byte and %d objects, want at most %v and %d", today, copies, objects, load.copies, most)
 		}
@@ -135,19 +139,26 @@ func (s *agedStream) apply(w core.Write) {
 	}
 }
 
-// objects counts the objects and their bytes. They must hold each record once.
-func (s *agedStream) objects() (n int, bytes int64) {
+func (s *agedStream) entries() (n int) {
+	for i := range s.catalog {
+		n += len(s.catalog[i].Entries)
+	}
+	return n
+}
+
+// stored returns the bytes of the objects. They must hold each record once.
+func (s *agedStream) stored() (bytes int64) {
 	var end uint64
 	for _, row := range s.catalog {
 		for _, e := range row.Entries {
 			if e.First != end {
 				s.t.Fatalf("an object begins at record %d, and the one before it ends at %d", e.First, end)
 			}
-			n, bytes, end = n+1, bytes+e.Bytes, e.End()
+			bytes, end = bytes+e.Bytes, e.End()
 		}
 	}
 	if end != s.next {
 		s.t.Fatalf("the objects hold %d of %d records", end, s.next)
 	}
-	return n, bytes
+	return bytes
 }
