@@ -27,7 +27,8 @@ import (
 //     ahead came from a wrong clock, and is reset to now.
 //  3. If trimmed < rewritten and now ≥ rewrittenAt + ReadGrace: delete [trimmed, rewritten) from every
 //     store of the set, a page at a time. After each fully deleted page:
-//     { trim@ ; +trim{trimmed = end of page} }.
+//     { trim@ ; +trim{trimmed = end of page} }. Only a range's first page waits for the backups (see
+//     afterPage).
 //  4. Once trimmed = rewritten (F9), read the chain's first due/denorm row. The target is its first
 //     slot or the checkpoint, whichever is lower. The head is not compared: it was read before the
 //     markers, and the checkpoint never falls (decision 0007).
@@ -91,8 +92,8 @@ func (d *TrimCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			if d.step = d.choosePass(t.Now, e.Dials.ReadGrace); d.step == trimDeleteSlots {
 				d.step = trimAskFloor
 			}
-		case trimAskFloor: // Once a run: each page rewrites the cursors.
-			if covered, v := d.backedUp(t, e, d.cursors.Version, d.cursors.Val.RewrittenAt); !covered {
+		case trimAskFloor:
+			if covered, v := d.rangeBackedUp(t, e, d.cursors.Val.Range()); !covered {
 				return v
 			}
 			d.step = trimDeleteSlots
@@ -106,7 +107,8 @@ func (d *TrimCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			d.step = trimRaiseTrimmed
 		case trimRaiseTrimmed: // If this write is lost, the page is deleted once more, which harms nobody.
 			n, next := d.pageSize(e, d.cursors.Val.Range()), d.cursors
-			next.Val.Trimmed += uint64(n)
+			left := d.afterPage(e, next.Val.Range())
+			next.Val.Trimmed, next.Val.RewrittenAt = left.Trimmed, left.RewrittenAt
 			rev, v := d.commit(t, func() core.Op { return core.Txn(core.If(d.cursors.Version), core.Put(next.Key, next.Val.Encode())) })
 			if v != core.Done {
 				return v
@@ -175,6 +177,24 @@ func (d *TrimCheck) choosePass(now, grace core.Ms) trimStep {
 func (d *TrimCheck) pageSize(e *core.Env, r format.TrimRange) int {
 	left := r.Rewritten - r.Trimmed
 	return int(min(left, uint64(max(e.Dials.DeleteBatch/len(d.stores), 1))))
+}
+
+// afterPage returns a range without its first page. Writing that gives the cursors a revision that the
+// backups cover only a whole undo window later, so it also records that the rest need not wait again.
+func (d *TrimCheck) afterPage(e *core.Env, r format.TrimRange) format.TrimRange {
+	r.Trimmed += uint64(d.pageSize(e, r))
+	if r.Trimmed < r.Rewritten && e.Dials.KeepsBackups() {
+		r.RewrittenAt = format.DeletionBegun
+	}
+	return r
+}
+
+// rangeBackedUp reports whether all kept backups know that the slots of a range are rewritten.
+func (d *TrimCheck) rangeBackedUp(t core.Turn, e *core.Env, r format.TrimRange) (bool, core.Verdict) {
+	if r.RewrittenAt == format.DeletionBegun {
+		return true, core.Done
+	}
+	return d.backedUp(t, e, d.cursors.Version, r.RewrittenAt)
 }
 
 // deleteSlots deletes one page of slots, and reports whether every delete was answered.

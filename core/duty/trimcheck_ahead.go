@@ -55,7 +55,7 @@ func (a *trimAhead) run(t core.Turn, e *core.Env, due *Due, d *TrimCheck) core.V
 				a.step = aheadComeBack
 			}
 		case aheadAskFloor:
-			if covered, v := d.backedUp(t, e, d.cursors.Version, c.RewrittenAt); !covered {
+			if covered, v := d.rangeBackedUp(t, e, *c); !covered {
 				return v
 			}
 			a.step = aheadDeleteSlots
@@ -68,7 +68,7 @@ func (a *trimAhead) run(t core.Turn, e *core.Env, due *Due, d *TrimCheck) core.V
 			}
 		case aheadRaiseTrimmed:
 			next := d.cursors
-			next.Val.Ahead.Trimmed += uint64(d.pageSize(e, *c))
+			next.Val.Ahead = d.afterPage(e, *c)
 			rev, v := d.commit(t, func() core.Op { return core.Txn(core.If(d.cursors.Version), core.Put(next.Key, next.Val.Encode())) })
 			if v != core.Done {
 				return v

@@ -317,3 +317,44 @@ func TestTrimCheckStopsWhenTheClockGoesBack(t *testing.T) {
 		t.Errorf("%d slots are trimmed, and %d of %d are left", trimmed, l.slots(), slots)
 	}
 }
+
+// The floor stays where it was as the range became ripe, as it does for days with a long undo window.
+func TestAnInterruptedTrimWaitsForNoFurtherBackup(t *testing.T) {
+	l, a, b := trimWorld(t)
+	l.complete(a)
+	l.complete(b)
+	l.Dials.DeleteBatch, l.Dials.BackupEvery = 1, 1000
+	l.PutRow(keys.ChainTrim("s", 1), format.ChainTrim{Rewritten: 3, RewrittenAt: l.Now}.Encode())
+	l.Now += 2 * l.Dials.ReadGrace
+	covering := l.Meta.Rev()
+	for _, pass := range []struct {
+		what    string
+		floor   int64
+		failsAt uint64
+		trimmed uint64
+	}{
+		{"before the backups", covering - 1, 9, 0},
+		{"with a failure at once", covering, 0, 0},
+		{"with a lower floor again", covering - 1, 9, 0},
+		{"with a failure after a page", covering, 1, 1},
+		{"for the rest", covering, 9, 3},
+		{"for the next range", covering, 9, 3},
+	} {
+		due := Due{Row: l.Row(l.Keys("due/trimcheck/")[0])}
+		due.Due, _ = keys.ParseDue(due.Row.Key)
+		var m TrimCheck
+		lateHost(l, func(t core.Turn, e *core.Env) bool { return m.Step(t, e, &due) != core.Working }, func(op *core.Op) core.Reply {
+			switch op.Key {
+			case core.FloorQueue:
+				return core.Reply{Val: core.Floor{Rev: pass.floor}.Encode()}
+			case keys.Slot("s", 1, pass.failsAt):
+				return core.Reply{Outcome: core.Unknown}
+			}
+			return l.Land(*op)
+		})
+		if got := l.trim("s", 1).Trimmed; got != pass.trimmed {
+			t.Fatalf("after the pass %s, %d slots are trimmed, want %d", pass.what, got, pass.trimmed)
+		}
+		l.Now += 2 * l.Dials.ReadGrace
+	}
+}

@@ -130,7 +130,7 @@ type ChainHead struct {
 type ChainTrim struct {
 	Trimmed     uint64
 	Rewritten   uint64
-	RewrittenAt core.Ms // when Rewritten last rose; slots below Rewritten go one read grace later
+	RewrittenAt core.Ms // when Rewritten last rose; slots below Rewritten go one read grace later. Or DeletionBegun
 
 	// Ahead is later slots that go while a batch with missing or damaged slots holds Rewritten. It
 	// needs format 3.
@@ -142,6 +142,10 @@ type TrimRange struct {
 	Trimmed, Rewritten uint64
 	RewrittenAt        core.Ms
 }
+
+// DeletionBegun replaces RewrittenAt while a range is partly deleted: its grace is over, and the backups
+// cover it, though not the row's newest revision. Releases that do not know it see a time long ago.
+const DeletionBegun core.Ms = 1
 
 // Range is the slots between the chain's cursors.
 func (t *ChainTrim) Range() TrimRange { return TrimRange{t.Trimmed, t.Rewritten, t.RewrittenAt} }

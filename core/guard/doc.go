@@ -23,8 +23,8 @@
 //     an intact copy of each live chunk.
 //  7. A marker says what the job saw, and grants a whole grace.
 //  8. A marker goes only with a successor, or when its work was seen done.
-//  9. A slot is deleted below rewritten, after the grace and once the backups cover it; or above
-//     the cut.
+//  9. A slot is deleted below rewritten, after the grace and once the backups cover it, or if the
+//     deletion of its range has begun; or above the cut.
 //  10. A cursor passes only slots that were seen deleted, rewritten or listed, and the cut is a fence.
 //
 // A mutation needs evidence. Whatever the guard does not know or has forgotten leads to an

@@ -37,7 +37,7 @@ type row struct {
 	rev   int64 // 0: it is absent
 	val   string
 	other string // another value at the same revision: one of the two answers was damaged
-	since int64  // rev, but for the job's own writes of a chain's cursors
+	since int64  // rev, but for the job's own writes of a chain's cursors: old journals lack format.DeletionBegun
 }
 
 // markerRows is markers and schedule rows that were scanned.

@@ -104,6 +104,7 @@ func (t *txn) judgeRange(key string, was, is format.TrimRange) *Objection {
 		return object(Cursor, "%s: trimmed passes slots that were not seen deleted", key)
 	case !t.chain.unowed.cover(was.Rewritten, is.Rewritten):
 		return object(Cursor, "%s: rewritten passes slots that were not seen absorbed and without a batch marker", key)
+	case is.RewrittenAt == format.DeletionBegun && !grows && is.Trimmed > was.Trimmed: // Rule 9 has allowed those deletes.
 	case (grows || is.RewrittenAt != was.RewrittenAt) && is.RewrittenAt < t.now:
 		return object(Cursor, "%s: the grace is dated back", key)
 	}

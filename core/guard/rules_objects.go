@@ -108,10 +108,12 @@ func (e *evidence) mayDeleteSlot(at core.Obj) *Objection {
 func (e *evidence) isTrimmed(star string, epoch, slot uint64) bool {
 	r, _ := e.row(keys.ChainTrim(star, epoch))
 	cursors, ok := decode(r, format.DecodeChainTrim)
+	covered := e.isBackedUp(r.since)
 	isRipe := func(r format.TrimRange) bool {
-		return r.Trimmed <= slot && slot < r.Rewritten && e.now >= r.RewrittenAt+e.env.Dials.ReadGrace
+		hasWaited := r.RewrittenAt == format.DeletionBegun || covered && e.now >= r.RewrittenAt+e.env.Dials.ReadGrace
+		return r.Trimmed <= slot && slot < r.Rewritten && hasWaited
 	}
-	return ok && e.isBackedUp(r.since) && (slot < cursors.Trimmed || isRipe(cursors.Range()) || isRipe(cursors.Ahead))
+	return ok && (covered && slot < cursors.Trimmed || isRipe(cursors.Range()) || isRipe(cursors.Ahead))
 }
 
 // isGarbage reports whether an object above the cut may go. All stay until no write of a star can land,

@@ -31,12 +31,14 @@ func testWhyAnObjectWaitsForABackup(t *testing.T) {
 	o, slot := b.open(), keys.Slot("star", 1, 0)
 	o.Dials.ReadGrace = 0 // Two backups span the undo window.
 	b.put(core.Put(keys.ChainHead("star", 1), format.ChainHead{State: format.ChainOpen, Checkpoint: 1}.Encode()),
-		core.Put(keys.ChainTrim("star", 1), format.ChainTrim{Rewritten: 1, RewrittenAt: 1}.Encode()))
+		core.Put(keys.ChainTrim("star", 1), format.ChainTrim{Rewritten: 1, RewrittenAt: 1000}.Encode()))
 	for _, want := range []string{"garbage: it waits for a backup", "garbage: it waits for a backup", "garbage: it goes"} {
 		b.why(o, slot, want)
 		_, err := b.cluster.BackUp(b.ctx)
 		b.must(err)
 	}
+	b.put(core.Put(keys.ChainTrim("star", 1), format.ChainTrim{Rewritten: 1, RewrittenAt: format.DeletionBegun}.Encode()))
+	b.why(o, slot, "garbage: it is being deleted")
 }
 
 func TestWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {

@@ -134,6 +134,10 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 	}
 	now, grace := daemon.WallClock(), o.Dials.ReadGrace
 	switch {
+	case marker == "" && slot < c.trim.Rewritten && c.trim.RewrittenAt == format.DeletionBegun:
+		e.is("garbage: it is being deleted")
+		e.tell(0, "the duty trimcheck is deleting the slots below %d, and has reached slot %d", c.trim.Rewritten, c.trim.Trimmed)
+		e.watched("marker", "the marker of the trim-check", 0, 0)
 	case marker == "" && slot < c.trim.Rewritten:
 		o.tellFloor(ctx, e, keys.ChainTrim(star, epoch), c.trim.RewrittenAt+grace)
 		e.is("garbage: it goes %s", When(c.trim.RewrittenAt+grace, now))

@@ -18,7 +18,6 @@ import (
 //   - Damage is recorded only after a bad answer, while a ref names the object, and from format 3 on.
 //   - A duty that has found a live object absent leaves a row or a marker.
 //   - An output is committed only by a process that has checked all its bytes.
-//   - Slots are deleted only under a floor that covers their cursor.
 type Findings struct {
 	sim       *sim.Sim
 	bad       map[shown]bool      // the store has given the process a bad answer for the object
@@ -28,7 +27,6 @@ type Findings struct {
 	unchecked map[string]bool     // uploads with a part that had no checksum
 	floors    map[*sim.Proc]int64 // the highest that the process has heard of
 	committed map[string]bool     // settled objects
-	uncovered map[trimJob]int64   // the revision of the cursors, until the job hears of a floor above it
 }
 
 type shown struct {
@@ -36,16 +34,12 @@ type shown struct {
 	object core.Obj
 }
 
-type trimJob struct {
-	proc *sim.Proc
-	lane core.Branch
-}
-
 // ObserveFindings judges the findings of a run that begins with an empty cluster.
 func ObserveFindings(s *sim.Sim, j *Judge) *Findings {
 	f := &Findings{sim: s, bad: map[shown]bool{}, garbled: map[string]int{}, absent: map[place]string{}, checked: map[shown]int64{},
-		unchecked: map[string]bool{}, committed: map[string]bool{}, uncovered: map[trimJob]int64{}, floors: map[*sim.Proc]int64{}}
+		unchecked: map[string]bool{}, committed: map[string]bool{}, floors: map[*sim.Proc]int64{}}
 	j.Observe(Observer{Sent: f.sent, Replied: f.replied, Changed: f.changed})
+	observeTrims(s, j)
 	return f
 }
 
@@ -70,21 +64,9 @@ func lacksChecksum(op *core.Op) bool {
 	return op.Kind == core.KCopyPart || slices.ContainsFunc(op.Body, func(p core.Piece) bool { return p.NoCRC })
 }
 
-func trimJobOf(e *sim.Effect) (trimJob, bool) {
-	if e.Path.Len() < 2 || e.Proc.Role(e.Path) != keys.TrimCheck.String() {
-		return trimJob{}, false
-	}
-	return trimJob{e.Proc, e.Path.Branch(1)}, true
-}
-
 func (f *Findings) sent(e *sim.Effect) {
-	switch op := &e.Op; {
-	case (op.Kind == core.KCopyPart || op.Kind == core.KUploadPart) && lacksChecksum(op):
+	if op := &e.Op; (op.Kind == core.KCopyPart || op.Kind == core.KUploadPart) && lacksChecksum(op) {
 		f.unchecked[op.Upload()] = true
-	case op.Kind == core.KDelete && f.sim.Dials.KeepsBackups():
-		if job, ok := trimJobOf(e); ok && f.uncovered[job] > 0 {
-			f.sim.BreakLaw(law.Bytes, "%s deletes %s, and a backup may still name it", e.Proc.Name, op.Key)
-		}
 	}
 }
 
@@ -98,16 +80,9 @@ func (f *Findings) replied(e *sim.Effect, r *core.Reply) {
 	case op.Kind == core.KCreate && strings.HasPrefix(op.Key, "data/") && !lacksChecksum(op),
 		op.Kind == core.KComplete && !f.unchecked[op.Upload()]:
 		f.checked[at] = 1 << 62
-	case op.Kind == core.KGet && strings.HasSuffix(op.Key, keys.PartTrim):
-		if job, ok := trimJobOf(e); ok {
-			f.uncovered[job] = r.Row(op.Key).Rev
-		}
 	case op.Kind == core.KTake && op.Key == core.FloorQueue:
 		floor, _ := core.DecodeFloor(r.Val)
 		f.floors[e.Proc] = max(f.floors[e.Proc], floor.Rev)
-		if job, ok := trimJobOf(e); ok && floor.Rev >= f.uncovered[job] {
-			delete(f.uncovered, job)
-		}
 	}
 }
 

@@ -66,7 +66,7 @@
 //   - Damage is recorded only after a bad answer from each accused store, and not before format 3.
 //   - A duty that finds a live object absent leaves a row or a marker.
 //   - A process commits an output only if it has checked all its bytes.
-//   - A trim-check deletes slots only under a floor that covers their cursor.
+//   - A trim-check begins to delete a range of slots only under a floor that covers their cursor.
 //
 // # Duties
 //

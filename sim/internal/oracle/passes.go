@@ -167,7 +167,7 @@ func (p *pass) leftOfTrimCheck(r *resolution) string {
 		return ""
 	}
 	was, is := &p.trim, p.cursors(r.due.Star, r.due.Epoch)
-	redated := is.Rewritten == was.Rewritten && is.RewrittenAt != was.RewrittenAt
+	redated := is.Rewritten == was.Rewritten && is.RewrittenAt != was.RewrittenAt && is.RewrittenAt != format.DeletionBegun
 	switch {
 	case !r.comesBack && is.Trimmed < p.owed:
 		return "it leaves slots that were rewritten as it began, and no marker"
