@@ -13,7 +13,7 @@ import (
 // CopyCheck reads every copy of an absorbed slot, or of an object of a backup or the change log,
 // and makes the object's row of damage/copies say which are missing or damaged.
 //
-// A backup is written to the stores that answer, so it counts as missing only if none has it.
+// A backup is written to the stores that answer, so it counts as missing only if none has it intact.
 //
 // Done: Bad is the finding. Again: the metastore gave no definite answer, or the row has changed.
 type CopyCheck struct {
@@ -59,7 +59,7 @@ func (c *CopyCheck) Step(t core.Turn, e *core.Env, key string, stores []core.Sto
 				c.step = copyCheckReadFooter
 			case c.Bad != nil && !sealed:
 				c.step = copyCheckFindBatch
-			case sealed && c.absent == len(stores):
+			case sealed && c.absent+len(c.Bad) == len(stores):
 				c.Bad, c.step = stores, copyCheckReadRow
 			default:
 				c.step = copyCheckReadRow

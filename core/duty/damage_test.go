@@ -58,6 +58,9 @@ func TestDamagedLogObject(t *testing.T) {
 	copies["b"] = core.Reply{Outcome: core.Absent}
 	check()
 	want("if only one store has got it")
+	copies["a"] = core.Reply{Val: "x" + intact.Val}
+	check()
+	want("if the only copy is damaged", "a", "b")
 	copies["a"] = copies["b"]
 	check()
 	want("if no store has it", "a", "b")

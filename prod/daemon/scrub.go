@@ -301,9 +301,6 @@ func (s *scrub) checkCopies(ctx context.Context, objects [][]core.Obj, needed fu
 		if len(m.Unknown) > len(checks[i].Unknown) { // A lack of answers does not refute the first check.
 			m.Bad = checks[i].Bad
 		}
-		if first := checks[i]; needed != nil && !m.Intact && !first.Intact && first.Unknown == nil { // The other stores lack it.
-			m.Bad = stores
-		}
 		if m.Bad != nil && s.admit(len(s.Copies), m.Recorded, &s.room[1]) {
 			s.Copies = append(s.Copies, describeCopies(key, format.DamagedCopies{Stores: stores, Bad: m.Bad, Since: WallClock()}))
 		}

@@ -69,7 +69,7 @@ func (t *trial) replicated() (key string, stores []core.Store, chunks []format.C
 }
 
 // badCopies returns the stores that have shown a bad copy, and whether one has shown an intact one.
-// A backup is missing only if no store has it.
+// A backup is missing only if no store has it intact.
 func (t *trial) badCopies(key string, stores []core.Store) (bad []core.Store, intact bool) {
 	absent := 0
 	for _, store := range stores {
@@ -84,7 +84,7 @@ func (t *trial) badCopies(key string, stores []core.Store) (bad []core.Store, in
 			intact = true
 		}
 	}
-	if absent == len(stores) {
+	if absent+len(bad) == len(stores) {
 		return stores, false
 	}
 	return bad, intact
