@@ -42,7 +42,7 @@ type TrimCheck struct {
 	cursors    row[format.ChainTrim] // trimmed and rewritten, as this pass read or wrote them
 	rewritten  uint64                // the new value that this pass writes
 	deletes    core.Group[core.Call]
-	undeleted  bool // a slot of the page may still stand
+	undeleted  bool // a slot of the page may still stand, or should
 	ahead      trimAhead
 }
 
@@ -183,7 +183,7 @@ func (d *TrimCheck) pageSize(e *core.Env, r format.TrimRange) int {
 // backups cover only a whole undo window later, so it also records that the rest need not wait again.
 func (d *TrimCheck) afterPage(e *core.Env, r format.TrimRange) format.TrimRange {
 	r.Trimmed += uint64(d.pageSize(e, r))
-	if r.Trimmed < r.Rewritten && e.Dials.KeepsBackups() {
+	if r.Trimmed < r.Rewritten {
 		r.RewrittenAt = format.DeletionBegun
 	}
 	return r
@@ -200,9 +200,10 @@ func (d *TrimCheck) rangeBackedUp(t core.Turn, e *core.Env, r format.TrimRange) 
 // deleteSlots deletes one page of slots, and reports whether every delete was answered.
 func (d *TrimCheck) deleteSlots(t core.Turn, e *core.Env, due *Due, r format.TrimRange) bool {
 	replicas := len(d.stores)
+	early := t.Now < r.RewrittenAt+e.Dials.ReadGrace // The clock went back: the grace is not over after all.
+	d.undeleted = d.undeleted || early
 	if !d.deletes.Run(t, d.pageSize(e, r)*replicas, e.Dials.DeleteBatch, func(i int, c *core.Call, t core.Turn) bool {
-		if !c.Sent() && t.Now < r.RewrittenAt+e.Dials.ReadGrace { // The clock went back: the grace is not over after all.
-			d.undeleted = true
+		if !c.Sent() && early {
 			return true
 		}
 		reply, answered := c.AwaitFunc(t, func() core.Op {

@@ -187,12 +187,12 @@ var stages = []stage{
 		tick 1s
 		tick 24h
 		run denorm
-		append a b/n 5x3000
+		append a b/n 5x1500
 		tick 1s
 		tick 24h
 		run denorm
 		expect rows ref/ 2
-		append a b/n 5x3000
+		append a b/n 5x4500
 		tick 1s
 		tick 24h`},
 	{name: "gc", queue: keys.GC, scene: "part-min=100 part-max=250 part-parallel=2", setup: `
