@@ -36,6 +36,13 @@ func slowLog() *agedLoad {
 	}}
 }
 
+// busyLog keeps so many slots that deletions share rounds of rewrites.
+func busyLog() *agedLoad {
+	return &agedLoad{name: "busy", streams: 1, bytes: 100, mostRewrites: 10, next: func(int, *rand.Rand) (int, time.Duration) {
+		return 0, 2 * time.Second
+	}}
+}
+
 // chats has five conversations a day, each of twenty messages in ten minutes.
 func chats() *agedLoad {
 	return &agedLoad{name: "chat", streams: 1, bytes: 200, mostRewrites: 10, next: func(n int, _ *rand.Rand) (int, time.Duration) {

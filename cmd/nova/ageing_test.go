@@ -54,6 +54,7 @@ func TestAServerAges(t *testing.T) {
 		"service":        {onBucket, 10, listOf(smallService(10)), h, h - time.Minute, 0, listOf(costsAtMost(17))},
 		"sensors-bucket": {onBucket, 500, listOf(sensors(500, 10)), 0, 8 * h, erasedInBucket, listOf(fitsBucket, isHealthy)},
 		"all-disk":       {"", 1, listOf(slowLog(), chats(), sensors(2000, 20)), 0, 2 * h, erasedOnDisk, listOf(isHealthy)},
+		"busy-disk":      {"", 1, listOf(busyLog()), 0, 0, erasedOnDisk, listOf(isHealthy)},
 		"sensors-week":   {withWeek + " --memory-mib=512", 2000, listOf(sensors(2000, 20)), 0, 5 * h, 0, listOf(warnsOfWindow)},
 	})
 }

@@ -2,6 +2,7 @@ package duty
 
 import (
 	"math"
+	"slices"
 
 	"nova/core"
 	"nova/core/format"
@@ -27,7 +28,7 @@ import (
 //     slot or an earlier one, a settle rewrite may be working on these refs: make those markers ripe,
 //     and { M@ ; −M, +M at now+GateRetry }. On a chain that holds SpreadSlots slots, deletions share
 //     rounds: the walk reads only the oldest marker. If that is six GateRetry old, the walk that ripens
-//     it also ripens all others. Otherwise M comes back when the deletion has that age.
+//     it also ripens all others. Otherwise M comes back when the deletion has that age, or the age cap.
 //  2. Drop every ref, as in step 3 of retention.
 //  3. The first walk ends with
 //     { M@, stream@ ; −M, −trim, −producer, −writer, +M{final} at now+Quiesce }. The final walk deletes
@@ -246,13 +247,14 @@ func (d *Teardown) stepForChain() teardownStep {
 }
 
 // nextLook is when a gated walk comes back. The walks that share a round come back one by one, as
-// their streams were deleted.
+// their streams were deleted. None waits beyond the age cap, at which the gate opens without a round.
 func (d *Teardown) nextLook(now core.Ms, e *core.Env) core.Ms {
 	retry := now + e.Dials.GateRetry
 	if !d.awaitsRound {
 		return retry
 	}
-	return max(retry, min(now, d.stream.Val.DeletedAt)+plan.BetweenRounds(&e.Dials))
+	wait := min(plan.BetweenRounds(&e.Dials), slices.Max(e.Dials.AgeCap[:]))
+	return max(retry, min(now, d.stream.Val.DeletedAt)+wait)
 }
 
 // scanMarkers returns the read of the next batch markers to ripen.

@@ -47,7 +47,7 @@ const (
 	ripenWholeChain
 	passGate   // no marker closes it
 	awaitRetry // come back after Dials.GateRetry
-	awaitRound // come back once the deletion is as old as the time between rounds
+	awaitRound // come back once the deletion is as old as the time between rounds, or the age cap
 )
 
 // Step finds the action.
