@@ -14,16 +14,11 @@ import (
 // trimFloors holds that a range of slots waits for the backups exactly once:
 //
 //   - Its first slots are deleted only under a floor that covers the cursors.
+//   - The cursors say that its deletion has begun exactly when a page has left a rest.
 //   - A trim-check that goes on with it asks for no floor. Each interruption would cost an undo window.
 type trimFloors struct {
 	sim  *sim.Sim
-	rest map[chainRange]bool // what was left of a range after a page
 	jobs map[trimJob]trimWait
-}
-
-type chainRange struct {
-	cursors string // their key
-	slots   format.TrimRange
 }
 
 type trimJob struct {
@@ -38,12 +33,12 @@ type trimWait struct {
 }
 
 func observeTrims(s *sim.Sim, j *Judge) {
-	f := &trimFloors{sim: s, rest: map[chainRange]bool{}, jobs: map[trimJob]trimWait{}}
+	f := &trimFloors{sim: s, jobs: map[trimJob]trimWait{}}
 	j.Observe(Observer{Sent: f.sent, Replied: f.replied, Changed: f.changed})
 }
 
 func (f *trimFloors) jobOf(e *sim.Effect) (trimJob, bool) {
-	if !f.sim.Dials.KeepsBackups() || e.Path.Len() < 2 || e.Proc.Role(e.Path) != keys.TrimCheck.String() {
+	if e == nil || !f.sim.Dials.KeepsBackups() || e.Path.Len() < 2 || e.Proc.Role(e.Path) != keys.TrimCheck.String() {
 		return trimJob{}, false
 	}
 	return trimJob{e.Proc, e.Path.Branch(1)}, true
@@ -69,7 +64,7 @@ func (f *trimFloors) replied(e *sim.Effect, r *core.Reply) {
 			next = cursors.Ahead
 		}
 		f.jobs[job] = trimWait{uncovered: r.Row(op.Key).Rev}
-		if f.rest[chainRange{op.Key, next}] {
+		if hasBegun(next) {
 			f.jobs[job] = trimWait{goesOn: true}
 		}
 	case op.Kind == core.KTake && op.Key == core.FloorQueue:
@@ -83,18 +78,26 @@ func (f *trimFloors) replied(e *sim.Effect, r *core.Reply) {
 }
 
 func (f *trimFloors) changed(cs []world.Change) {
-	for i := range cs {
+	job, ok := f.jobOf(f.sim.LandingEffect())
+	for i := 0; ok && i < len(cs); i++ {
 		if c := &cs[i]; c.Kind == world.RowPut && strings.HasSuffix(c.Key, keys.PartTrim) {
-			was, _ := format.DecodeChainTrim(c.Was) // A new or damaged row has no range.
+			was, _ := format.DecodeChainTrim(c.Was) // The job has decoded the one, and encoded the other.
 			is, _ := format.DecodeChainTrim(c.Val)
-			f.notePage(c.Key, was.Range(), is.Range())
-			f.notePage(c.Key, was.Ahead, is.Ahead)
+			f.judgeWrite(job, c.Key, was.Range(), is.Range())
+			f.judgeWrite(job, c.Key, was.Ahead, is.Ahead)
 		}
 	}
 }
 
-func (f *trimFloors) notePage(key string, was, is format.TrimRange) {
-	if was.Trimmed < is.Trimmed && is.Trimmed < is.Rewritten && is.Rewritten == was.Rewritten {
-		f.rest[chainRange{key, is}] = true
+func (f *trimFloors) judgeWrite(job trimJob, key string, was, is format.TrimRange) {
+	switch isPage := was.Trimmed < is.Trimmed && is.Rewritten == was.Rewritten; {
+	case is != was && !isPage && hasBegun(is):
+		f.sim.BreakLaw(law.Bytes, "%s frees slots from their wait in %s, and has deleted none of them", job.proc.Name, key)
+	case isPage && is.Trimmed < is.Rewritten && !hasBegun(is):
+		f.sim.BreakLaw(law.Drains, "%s does not record in %s that the deletion has begun", job.proc.Name, key)
 	}
+}
+
+func hasBegun(r format.TrimRange) bool {
+	return r.Trimmed < r.Rewritten && r.RewrittenAt == format.DeletionBegun
 }
