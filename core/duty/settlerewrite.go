@@ -60,8 +60,9 @@ import (
 // Finally, release the lease. Section 5 of docs/protocols.md has the bounds that follow the load.
 //
 // Missing slots (decision 0025). A slot that every store of the set calls absent is missing. A member
-// leaves each row that names one, or a damaged chunk, and goes on behind it. Close, with anything that
-// waits: { marker@, lease@ ; +marker{missing since, each slot's state, ready=now+GateRetry,
+// leaves each row that names one, or a damaged chunk, and goes on behind it while the lease has time
+// left. Close, with anything that waits:
+// { marker@, lease@ ; +marker{missing since, each slot's state, ready=now+GateRetry,
 // attempts=0}, −/+ sched }; the marker is never parked for this, and rewritten stops at it; in format 3
 // the trim-check deletes the slots behind it by further cursors (decision 0160).
 //

@@ -81,6 +81,12 @@ func (d *SettleRewrite) renewLease(t core.Turn, e *core.Env) core.Verdict {
 	return v
 }
 
+// leaseEnding is halfway between the time at which the lease is renewed, and that at which it is abandoned.
+func (d *SettleRewrite) leaseEnding(e *core.Env) core.Ms {
+	born, _ := core.AttemptTime(d.leaseValue)
+	return born + 3*e.Dials.JobDeadline
+}
+
 // processOf returns the name of the process in the value of a lease. The value is the process, a
 // path and a time, with slashes between (core.Env.Attempt).
 func processOf(attempt string) string {

@@ -3,6 +3,7 @@ package duty
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -289,6 +290,44 @@ func TestALongWriteOffKeepsItsLease(t *testing.T) {
 	}
 	if left := append(l.Keys("due/denorm"), l.Keys("lease/")...); slow.Notes[core.NoteLost] != 1 || len(left) != 0 {
 		t.Errorf("%d records are lost, want 1; left: %v", slow.Notes[core.NoteLost], left)
+	}
+}
+
+// A lease is not renewed while streams are rewritten, and each unreadable ref costs a failed output.
+func TestManyUnreadableRefsDoNotOutlastTheLease(t *testing.T) {
+	const slots = 16
+	l := newLab(t)
+	l.Dials.SettleBatch = slots
+	l.mintChain("s", 1, core.Express)
+	l.create(1, 0)
+	marker := l.addBatch("s", 1, false, slices.Repeat([][]append1{{{1, 1}}}, slots)...)
+	whole, _ := format.DecodeRef(l.Row(keys.Ref(1, slots-1)).Val)
+	var split []core.Write
+	for i, span := range whole.Spans {
+		part := whole
+		part.First, part.End, part.Spans = span.Chunk.First, span.Chunk.End(), whole.Spans[i:i+1]
+		split = append(split, core.Put(keys.Ref(1, part.First), part.Encode()))
+	}
+	l.Land(core.Txn(split...))
+	for slot := uint64(1); slot < slots-1; slot++ {
+		l.loseSlot(core.Express, slot)
+	}
+	l.ripe(core.Express)
+	began, slow := l.Now, l.settleRewrite()
+	for i := nextEffect(slow, pickFirst); i >= 0; i = nextEffect(slow, pickFirst) {
+		if slow.Pending[i].Op.Key == keys.Trim(1) {
+			l.Now += l.Dials.JobDeadline / 4
+		}
+		slow.Answer(i)
+	}
+	m, _ := format.DecodeBatchMarker(l.Row(marker).Val)
+	if took := l.Now - began; m.Missing == 0 || took > 4*l.Dials.JobDeadline {
+		t.Errorf("after %d ms, with a deadline of %d, the marker is %+v", took, l.Dials.JobDeadline, m)
+	}
+	l.Now += l.Dials.GateRetry
+	l.settleRewrite().RunUntilWait()
+	if ref, _ := format.DecodeRef(l.Row(keys.Ref(1, slots-1)).Val); ref.Kind != format.CatalogRow {
+		t.Errorf("a faster era leaves the last ref as %+v", ref)
 	}
 }
 

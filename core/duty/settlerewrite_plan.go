@@ -70,7 +70,7 @@ func (p *memberPlan) rewrite(t core.Turn, e *core.Env, era *SettleRewrite, limit
 	return p.rewrites.Run(t, len(p.members), width, func(i int, m *rewriteStream, t core.Turn) bool {
 		stream := p.streams[p.members[i]]
 		job := streamJob{
-			star: era.chain.Star, epoch: era.chain.Epoch, lease: era.lease, stopAfter: era.stopAfter(e),
+			star: era.chain.Star, epoch: era.chain.Epoch, lease: era.lease, stopAfter: era.stopAfter(e), skipUntil: era.leaseEnding(e),
 			id: stream.id, batchFirst: stream.first, batchEnd: stream.end, windowLimits: limits,
 		}
 		end := p.ends.At(p.members[i])

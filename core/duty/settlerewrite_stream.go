@@ -21,6 +21,9 @@ type streamJob struct {
 	// stopAfter is when the rewrite stops, once it has reached batchEnd. Before this time it goes
 	// on with records of later batches.
 	stopAfter core.Ms
+	// skipUntil is when the rewrite stops looking behind unreadable refs of the batch. Each costs a
+	// failed output, and the marker must be closed before the lease counts as abandoned.
+	skipUntil core.Ms
 	windowLimits
 }
 
@@ -150,7 +153,7 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 			}
 			switch m.window.Action {
 			case plan.NoRows:
-				if m.skipMissing(job) {
+				if (m.left != leftUnreadable || t.Now < job.skipUntil) && m.skipMissing(job) {
 					*m = m.nextWindow()
 					continue
 				}
