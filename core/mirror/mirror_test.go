@@ -47,6 +47,19 @@ func TestSelectFillsTheHolesOfAListingAndEndsWhereItEnded(t *testing.T) {
 	}
 }
 
+func TestASlotThatGoesBetweenTheListingsIsNoLossYet(t *testing.T) {
+	l := Listings{firstSlots: items(slot(1), slot(2), slot(4)), slots: items(slot(2))}
+	r := NewRecent(keys.Backup{Generation: 1})
+	head := format.ChainHead{State: format.ChainOpen, Checkpoint: 2}
+	r.Take(core.Row{Version: core.Version{Key: keys.ChainHead("s", 1)}, Val: head.Encode()})
+	const trimmed, lost, purged = 1, 3, 4
+	for n, want := range map[uint64]bool{trimmed: false, lost: false, purged: true} {
+		if got := r.MayBeOutdated([]string{slot(n)}, l.GoneMeanwhile()); got != want {
+			t.Errorf("the removal of slot %d needs new listings: %v", n, got)
+		}
+	}
+}
+
 func TestOnlyAHeadInTheLogCutsAChain(t *testing.T) {
 	for key, cuts := range map[string]bool{keys.ChainHead("s", 1): true, keys.ChainConst("s", 1): false, keys.Stream(1): false} {
 		if CutsChain([]core.Row{{Version: core.Version{Key: keys.ChangePrefix + key}, Val: "+"}}) != cuts {

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"math"
+	"slices"
 
 	"nova/core"
 	"nova/core/backup"
@@ -75,6 +76,15 @@ func (r *Recent) Needs(key string) bool {
 	}
 	_, _, err := keys.ParseLog(key)
 	return err == nil && key > r.logEnd
+}
+
+// MayBeOutdated reports whether a removal that seems needed is among Listings.GoneMeanwhile. It may be a fence
+// that was purged after a cut which the chosen log lacks. Only new listings tell that from a loss.
+func (r *Recent) MayBeOutdated(removals []string, gone []core.Item) bool {
+	return slices.ContainsFunc(removals, func(key string) bool {
+		_, found := find(gone, key)
+		return found && r.Needs(key)
+	})
 }
 
 // Missing returns the first needed slot of each chain that is not among the chosen objects. One below a cut is lost.

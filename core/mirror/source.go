@@ -93,6 +93,16 @@ func (l *Listings) Meanwhile(chosen []core.Item) (younger []core.Item) {
 	return chosen[from:end]
 }
 
+// GoneMeanwhile returns the slots of the first listing that the second lacks.
+func (l *Listings) GoneMeanwhile() (gone []core.Item) {
+	for _, item := range l[firstSlots] {
+		if _, found := find(l[slots], item.Key); !found {
+			gone = append(gone, item)
+		}
+	}
+	return gone
+}
+
 // CutsChain reports whether the rows of a log object have a cut. A restore needs all slots below it.
 func CutsChain(rows []core.Row) bool {
 	return slices.ContainsFunc(rows, func(row core.Row) bool {

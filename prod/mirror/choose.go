@@ -36,6 +36,7 @@ func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror
 			return nil, nil, cmp.Or(err, errChanged)
 		}
 	}
+	c.goneMeanwhile = listings.GoneMeanwhile()
 	losses, recent := mirror.NewLosses(chosen), mirror.NewRecent(newest)
 	_, damage := c.from.visitBackup(ctx, chosen, newest, losses.Take, recent.Take)
 	if err := c.unlessAccepted(damage); err != nil {
@@ -74,6 +75,9 @@ func (c *copier) checkRemovals(ctx context.Context, removals []string, chosen []
 		for _, row := range rows {
 			recent.TakeChange(row)
 		}
+	}
+	if recent.MayBeOutdated(removals, c.goneMeanwhile) {
+		return errChanged
 	}
 	if i := slices.IndexFunc(removals, recent.Needs); i >= 0 {
 		return c.unlessAccepted(fmt.Errorf("%s lacks %s: %w", c.from.Place(), removals[i], errDamaged))

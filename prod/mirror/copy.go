@@ -70,7 +70,8 @@ type copier struct {
 	isSpare    func(key string) bool // see mirror.Losses.IsSpare
 	spared     sync.Map              // the keys of such objects that are damaged
 
-	listedChains chainStarts // nil until the listings of a run have been too slow
+	listedChains  chainStarts // nil until the listings of a run have been too slow
+	goneMeanwhile []core.Item // see mirror.Listings.GoneMeanwhile
 
 	known                      sync.Map // the keys that this command has written, or read back intact
 	added, addedBytes, checked atomic.Int64

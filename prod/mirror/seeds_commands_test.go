@@ -110,6 +110,13 @@ func (c *command) call(ctx context.Context, name string, effect func() core.Repl
 			key, head := logKey(c.server.end.logs), format.ChainHead{State: format.ChainSettled, Cut: 1}
 			c.source.Objects[folder+key] = sealChange(key, keys.ChainHead("idle", 2), head.Encode())
 		})
+	case left == 0 && c.event == "a purge":
+		c.Locked(func() {
+			end := c.server.end
+			key, head := logKey(end.logs), format.ChainHead{State: format.ChainSettled, Cut: uint64(end.slots)}
+			c.source.Objects[folder+key] = sealChange(key, keys.ChainHead("s", 1), head.Encode())
+			delete(c.source.Objects, folder+slotKey(end.slots))
+		})
 	case left == 0 && c.event == "a lost reply":
 		err = steptest.ErrFault
 	case left == 0 && (c.event == "backups" || c.event == "a rival"):
@@ -227,10 +234,13 @@ func (s *commandSeed) copyWithObstacle() {
 
 	obstacles := []string{"a gap", "a lost object", "a late slot", "a lost slot below a cut", "a damaged spare", "another cluster",
 		"no backup", "a cut meanwhile", "a vanished copy", "an older source", "a taken copy", "a restored source",
-		"a source that is a copy", "an inherited copy", "a lost end", "a lost state"}
+		"a source that is a copy", "an inherited copy", "a lost end", "a lost state", "a purged fence"}
 	n := rand.New(rand.NewPCG(rapid.Uint64().Draw(s.T, "obstacle"), uint64(len(source)))).IntN(len(obstacles)) // evenly
 	obstacle, spare := obstacles[n], folder+plan.ObjectOf("b", 2, &s.server.entries[0]).Key()
 	source[spare] = s.server.written[folder+slotKey(0)]
+	if end := s.server.end.slots; obstacle == "a purged fence" {
+		source[folder+slotKey(end)] = format.EncodeFence("s", 1, uint64(end))
+	}
 	if n >= slices.Index(obstacles, "a vanished copy") || obstacle == "a damaged spare" {
 		if err := s.calm().copy(false); err != nil {
 			s.Fatal(err)
@@ -263,6 +273,9 @@ func (s *commandSeed) copyWithObstacle() {
 	case "a cut meanwhile":
 		c.event, c.of, succeeds = "a cut", "source list "+folder+keys.LogsPrefix, true
 		c.left.Store(int64(1 + s.Below("listing", 2)))
+	case "a purged fence": // The copy has it, and its chain is cut during the listings.
+		c.event, c.of, succeeds = "a purge", "source list "+folder+keys.SlotsPrefix, true
+		c.left.Store(int64(1 + s.Below("listing", 3)))
 	case "a lost end": // Only the copy shows that it existed.
 		delete(source, folder+steptest.Pick(s.Case, "of", slotKey(s.server.end.slots-1), logKey(s.server.end.logs-1)))
 		succeeds, isLoss = accepts, true

@@ -140,6 +140,9 @@ func (m *copier) choose() {
 	}
 	run, present := mirror.NewRun(m.Now(), fmt.Sprint(len(m.marks))), listAll(m.target, "")
 	refusal, plan := m.state.Admit(present, m.marks), m.state.Plan(run, present, m.marks, chosen)
+	if recent.MayBeOutdated(plan.Remove, m.listings.GoneMeanwhile()) {
+		return
+	}
 	lost, _ := recent.Missing(chosen)
 	losses.Keys = append(losses.Keys, lost...)
 	if refusal != nil || losses.Keys != nil || slices.ContainsFunc(plan.Remove, recent.Needs) {
