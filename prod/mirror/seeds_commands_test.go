@@ -196,6 +196,12 @@ func (s *commandSeed) copyBesideEvent() {
 		s.Fatalf("a run fails: %v", err)
 	}
 	s.checkCopy()
+	states := slices.DeleteFunc(slices.Collect(maps.Keys(s.target.Objects)), func(key string) bool {
+		return !strings.HasPrefix(key, folder+mirror.StatesPrefix)
+	})
+	if c.met("a rival") && len(states) != 1 {
+		s.Fatalf("two rivals leave the states %q", states)
+	}
 	h, unread := ReadHistory(s.Context(), s.calm().open(s.source))
 	if unread != nil || err == nil && !c.met("a rival") && (h.Newest().Began < began || len(h.Failures) > 0) ||
 		err != nil && c.mayFail() && strings.HasPrefix(c.of, "target") && len(h.Failures) == 0 {

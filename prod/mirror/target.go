@@ -74,6 +74,9 @@ func (t *target) advance(ctx context.Context, next mirror.State) error {
 	}
 	t.number, t.state = t.number+1, next
 	listed, err := t.checkOwn(ctx)
+	if mirror.NewestState(listed) > t.number { // Should the newest get lost, this one would stand in for it.
+		err = errors.Join(err, t.delete(ctx, key))
+	}
 	if err != nil {
 		return err
 	}
