@@ -50,16 +50,20 @@ func (s store) load(ctx context.Context, item core.Item) (o object, err error) {
 // loadParts is mirror.Intact for a large slot or settled object.
 func (s store) loadParts(ctx context.Context, item core.Item) (object, error) {
 	o := object{Item: item, from: s}
-	chunks, damage := s.readChunks(ctx, item)
+	chunks, tail, damage := s.readChunks(ctx, item)
 	if damage != nil && !errors.Is(damage, errDamaged) {
 		return o, damage
 	}
 	var crc uint32 // of what was read of chunks[0]
+	tailOff, wrongBytes := item.Size-int64(len(tail)), fmt.Errorf("read %s in %s: %w", item.Key, s.Place(), errDamaged)
 	for off := int64(0); off < item.Size; off += s.partBytes() {
 		n := min(s.partBytes(), item.Size-off)
 		text, err := s.read(ctx, item.Key, off, n, func(text string) bool { return int64(len(text)) == n })
 		if err != nil {
 			return o, err
+		}
+		if from := max(off, tailOff); from < off+n && !strings.HasPrefix(tail[from-tailOff:], text[from-off:]) {
+			damage = wrongBytes // These bytes would be copied, and not those that were checked.
 		}
 		part := []byte(text)
 		o.parts, o.crc = append(o.parts, maphash.String(partSeed, text)), format.CombineCRC(o.crc, format.CRC(part), n)
@@ -69,7 +73,7 @@ func (s store) loadParts(ctx context.Context, item core.Item) (object, error) {
 			if crc = format.CombineCRC(crc, format.CRC(piece), int64(len(piece))); c.Off+c.Len > off+n {
 				break
 			} else if crc != c.CRC {
-				damage = fmt.Errorf("read %s in %s: %w", item.Key, s.Place(), errDamaged)
+				damage = wrongBytes
 			}
 			chunks, crc = chunks[1:], 0
 		}
@@ -77,20 +81,20 @@ func (s store) loadParts(ctx context.Context, item core.Item) (object, error) {
 	return o, damage
 }
 
-// readChunks returns the chunks with bytes in an object's footer, in their order.
-func (s store) readChunks(ctx context.Context, item core.Item) ([]format.Chunk, error) {
+// readChunks returns the chunks with bytes in an object's footer, in their order, and the bytes of footer and trailer.
+func (s store) readChunks(ctx context.Context, item core.Item) (chunks []format.Chunk, checked string, err error) {
 	var tail format.Tail
 	for _, withFooter := range []bool{false, true} {
 		n := format.TrailerSize + tail.Window.Len
-		if _, err := s.read(ctx, item.Key, item.Size-n, n, func(text string) bool {
+		if checked, err = s.read(ctx, item.Key, item.Size-n, n, func(text string) bool {
 			var err error
 			tail, err = format.ParseTail(text, item.Size)
 			return err == nil && tail.Whole == withFooter
 		}); err != nil {
-			return nil, err
+			return nil, "", err
 		}
 	}
-	return slices.DeleteFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return c.Len == 0 }), nil
+	return slices.DeleteFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return c.Len == 0 }), checked, nil
 }
 
 // part reads a part of a large object again.
