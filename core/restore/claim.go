@@ -20,12 +20,13 @@ const TakenOver = "another restore has begun since: let that one finish"
 // claim is the row that every transaction of a restore compares. Rewriting it fails all that are
 // still in flight, of this attempt and of earlier ones.
 type claim struct {
-	step      claimStep
-	calls     fanout.Calls
-	attempt   string
-	read      core.Version
-	mark      core.Version // Rev 0: the claim was never held
-	published bool         // the last transaction has landed, though its reply was lost
+	step       claimStep
+	calls      fanout.Calls
+	attempt    string
+	read       core.Version
+	mark       core.Version // Rev 0: the claim was never held
+	generation uint32       // that this attempt has created in every store, so that no other has it; 0: none yet
+	published  bool         // the last transaction has landed, though its reply was lost
 }
 
 type claimStep uint8
@@ -50,7 +51,7 @@ func (c *claim) renew(t core.Turn, e *core.Env, report *Report) core.Verdict {
 			generation, _ := format.DecodeNumber(rows[2].Val) // 0 if the row is missing
 			c.read, c.step = restoring.Version, claimWriteRow
 			switch {
-			case held && restoring.Rev == 0 && generation != 0 && generation == uint64(report.Generation):
+			case held && restoring.Rev == 0 && generation != 0 && generation == uint64(c.generation):
 				if c.step, c.published = claimReadRows, cluster.Rev != 0; !c.published {
 					return core.Again // The last transaction landed between the reads.
 				}

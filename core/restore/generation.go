@@ -8,13 +8,16 @@ import (
 	"nova/core/keys"
 )
 
-func (r *Restore) chooseGeneration(t core.Turn, e *core.Env, o *Order) core.Verdict {
-	highest, v := r.newestGeneration(t, o.all(e), max(r.Report.Generation, r.Report.Backup.Generation))
+// chooseGeneration takes the number after the highest that the stores have, and renews the claim before it is used.
+// A restore that takes the metastore later also lists later, and so chooses no lower number. However long this one
+// stalls, its generation cannot end that one's cluster.
+func (r *Restore) chooseGeneration(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
+	highest, v := r.newestGeneration(t, o.all(e), max(r.listed, r.Report.Backup.Generation))
 	if v == core.Done {
-		r.Report.Generation = highest + 1
+		r.listed, r.Report.Generation, r.resume = highest, highest+1, restoreBeginGeneration
 		r.begun++
 	}
-	return v
+	return restoreRenewClaim, v
 }
 
 // newestGeneration returns a known generation, or the highest later one in the stores that answer.
@@ -48,6 +51,7 @@ func (r *Restore) beginGeneration(t core.Turn, e *core.Env, o *Order) core.Verdi
 		}
 	}
 	if v == core.Done {
+		r.claim.generation = r.Report.Generation
 		r.Report.Slow, r.sinceGeneration = o.slow(), stopwatch{piece: backup.ShortLease(&e.Dials) / 8, last: t.Now}
 		r.waitLonger(e)
 	}

@@ -57,6 +57,48 @@ func TestAnOvertakenRestoreFencesNoNewChainAndReportsNoLoss(t *testing.T) {
 	}
 }
 
+// A restore stalls before each of its operations in turn, while another restores the same metastore.
+func TestAStalledRestoreLeavesItsSuccessorsClusterRunning(t *testing.T) {
+	for name, lostCreates := range map[string]int{"no fault": 0, "one store lacks its generation": 1, "all stores lack it": len(stores)} {
+		t.Run(name, func(t *testing.T) {
+			for at := 0; ; at++ {
+				c, left := withTerm(t), lostCreates
+				c.emptyMetastore()
+				c.fails = func(op *core.Op) bool {
+					if op.Kind != core.KCreate || !strings.HasPrefix(op.Key, keys.GenerationsPrefix) {
+						return false
+					}
+					left--
+					return left >= 0
+				}
+				var stalled Restore
+				p, v := c.StartJob("stalled", func(t core.Turn, e *core.Env) core.Verdict { return stalled.Step(t, e, &Order{Quick: true}) })
+				for !p.Done && p.Replies < at {
+					p.Answer(0)
+				}
+				if p.Done {
+					if *v != core.Done || at < 20 {
+						t.Errorf("undisturbed, the restore ends %s after %d operations", *v, at)
+					}
+					return
+				}
+				c.fails = nil
+				successor, ended := c.restore(Order{Quick: true})
+				if ended != core.Done {
+					t.Fatalf("at operation %d, the successor ends %s: %s", at, ended, successor.Why)
+				}
+				c.Until("the stalled restore ends", p.Over)
+				if why := stalled.Report.Why; *v != core.Broken || why != TakenOver && why != InUse {
+					t.Errorf("stalled at operation %d, the restore ends %s: %q", at, *v, why)
+				}
+				if later := c.Objects(keys.GenerationObject(successor.Generation + 1)); len(later) > 0 {
+					t.Errorf("stalled at operation %d, the restore ends its successor's cluster with %v", at, later)
+				}
+			}
+		})
+	}
+}
+
 func TestANewClusterIsPublishedOnlyWithoutABackup(t *testing.T) {
 	for name, lateBackup := range map[string]bool{"none": false, "one lands before the generation": true} {
 		t.Run(name, func(t *testing.T) {

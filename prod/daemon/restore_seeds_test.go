@@ -29,6 +29,8 @@ func TestSeedsOfRestores(t *testing.T) {
 		c.Pauses(12, 3*time.Millisecond, 10*time.Millisecond, 30*time.Millisecond, 300*time.Millisecond, 3*time.Second)
 		c.Step("restore", 3, s.restore)
 		c.Faults(4, "meta write", "meta", "std write", "std read", "std list")
+		// Few requests decide which of two restores wins, so they get faults of their own.
+		c.Faults(2, "meta write "+keys.RestoringKey, "std list "+s.generations, "std write "+s.generations)
 		c.Step("interrupt", 1, func() { s.interrupt() })
 		c.Step("snapshot", 2, func() { rollBack = s.meta.Snapshot() })
 		c.Step("roll back", 2, func() {
@@ -48,7 +50,10 @@ type restoreSeed struct {
 	meta    *memstores.Table
 	streams []*acknowledged
 
+	generations string // the prefix of their objects in the bucket
+
 	running, rivals int // restores now, and at most
+	succeeded       int
 	interrupt       context.CancelFunc
 }
 
@@ -97,6 +102,7 @@ func (s *restoreSeed) withCluster(do func(context.Context, *Cluster, *Session)) 
 
 // serve draws the life of the cluster, up to the crash.
 func (s *restoreSeed) serve(ctx context.Context, c *Cluster, session *Session) {
+	s.generations = c.identity.ID + "/" + keys.GenerationsPrefix
 	star, err := c.StartStar(StarConfig{ID: "s"})
 	s.must(err)
 	defer star.Kill()
@@ -145,8 +151,12 @@ func (s *restoreSeed) restore() {
 		s.Lock()
 		defer s.Unlock()
 		s.Logf("a restore ends after %v: %v", time.Since(began), err)
-		s.running--
+		if s.running--; err == nil {
+			s.succeeded++
+		}
 		switch {
+		case s.succeeded > 1:
+			s.Error("two restores of one metastore succeed")
 		case len(r.Losses) > 0:
 			s.Errorf("a restore from an intact bucket reports %q: %v", r.Losses, err)
 		case err == nil && (wasPublished || !s.isPublished()):
