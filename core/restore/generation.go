@@ -9,12 +9,12 @@ import (
 )
 
 // chooseGeneration takes the number after the highest that the stores have, and renews the claim before it is used.
-// A restore that takes the metastore later also lists later, and so chooses no lower number. However long this one
-// stalls, its generation cannot end that one's cluster.
+// A restore that takes the metastore later also lists later, and so chooses no lower number from the same stores.
+// If this one stalls, its generation therefore does not end that one's cluster (docs/decisions/0120-stragglers.md).
 func (r *Restore) chooseGeneration(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
-	highest, v := r.newestGeneration(t, o.all(e), max(r.listed, r.Report.Backup.Generation))
+	highest, v := r.newestGeneration(t, o.all(e), max(r.taken, r.Report.Backup.Generation))
 	if v == core.Done {
-		r.listed, r.Report.Generation, r.resume = highest, highest+1, restoreBeginGeneration
+		r.taken, r.Report.Generation, r.resume = highest, highest+1, restoreBeginGeneration
 		r.begun++
 	}
 	return restoreRenewClaim, v
@@ -46,8 +46,12 @@ func (r *Restore) beginGeneration(t core.Turn, e *core.Env, o *Order) core.Verdi
 		return core.Create(core.Obj{Store: stores[i], Key: keys.GenerationObject(r.Report.Generation)}, core.LiteralBody(r.claim.attempt), e.Dials.NotAfter(t.Now))
 	})
 	for i := range replies {
-		if replies[i].Outcome != core.OK && r.begun >= generationTries {
+		switch outcome := replies[i].Outcome; {
+		case outcome == core.OK:
+		case r.begun >= generationTries:
 			return r.Report.refuse(fmt.Sprintf("store %s takes no writes: repair it or name it as lost, and run the restore again", stores[i]))
+		case outcome != core.Unknown && r.begun > 1: // A delete marker can block a key that no listing shows.
+			r.taken = r.Report.Generation
 		}
 	}
 	if v == core.Done {

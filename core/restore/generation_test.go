@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/machinetest"
 	"nova/sim/world"
 )
 
@@ -96,6 +97,19 @@ func TestAStalledRestoreLeavesItsSuccessorsClusterRunning(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestARestoreSkipsAGenerationUnderADeleteMarker(t *testing.T) {
+	for _, outcome := range []core.Outcome{core.Exists, core.Refused} {
+		c := withTerm(t)
+		c.emptyMetastore()
+		c.Deny = func(_ *machinetest.Process, op *core.Op) (core.Outcome, bool) {
+			return outcome, op.Kind == core.KCreate && op.Key == keys.GenerationObject(2)
+		}
+		if report, v := c.restore(Order{Quick: true}); v != core.Done || report.Generation != 3 {
+			t.Errorf("after %s, the restore ends %s: %+v", outcome, v, report)
+		}
 	}
 }
 
