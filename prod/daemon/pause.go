@@ -31,10 +31,10 @@ const MostPause = 7 * 24 * time.Hour
 func (c *Cluster) PauseDuties(ctx context.Context, lasts time.Duration, reason string, queues ...keys.Queue) (until core.Ms, err error) {
 	now := WallClock()
 	p := format.Pause{Since: now, Until: now + core.Ms(lasts.Milliseconds()), Reason: reason, By: operator()}
-	return p.Until, c.putPause(ctx, p, p.Until-now, queues...)
+	return p.Until, c.putPause(ctx, p.Until-now, admin.Pause(p, queues...))
 }
 
-func (c *Cluster) putPause(ctx context.Context, p format.Pause, lasts core.Ms, queues ...keys.Queue) error {
+func (c *Cluster) putPause(ctx context.Context, lasts core.Ms, txn []core.Write) error {
 	s, err := c.meta.Session(lasts, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return fmt.Errorf("pause: %w", err)
@@ -44,7 +44,7 @@ func (c *Cluster) putPause(ctx context.Context, p format.Pause, lasts core.Ms, q
 		cancel()
 		_ = s.Close(gone) // the lease is to run out by itself
 	}()
-	return c.write(ctx, "pause", s.Txn, admin.Pause(p, queues...))
+	return c.write(ctx, "pause", s.Txn, txn)
 }
 
 // ResumeDuties ends the pauses of some queues.
@@ -66,6 +66,8 @@ func (c *Cluster) write(ctx context.Context, what string, send func(context.Cont
 		switch {
 		case r.Outcome == core.OK:
 			return nil
+		case r.Outcome == core.Conflict:
+			return fmt.Errorf("%s: another process has changed the metastore meanwhile", what)
 		case r.Outcome == core.NoSpace:
 			return fmt.Errorf("%s: the metastore has no space: %s says how much it has: %w", what, c.Spell.Command("nova status"), err)
 		case r.Outcome != core.Unknown || ctx.Err() != nil:

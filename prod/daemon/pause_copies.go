@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 
 	"nova/core"
+	"nova/core/admin"
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
@@ -101,8 +103,9 @@ func (c *Cluster) copyPauses(ctx context.Context, d *exec.Driver, wanted map[str
 	return page.Outcome == core.OK
 }
 
-// restorePauses puts back the pauses that have a copy and are not over.
-func (c *Cluster) restorePauses(ctx context.Context, d *exec.Driver) error {
+// restorePauses puts back the pauses that have a copy and are not over. Each write compares the restore's claim,
+// because a late one would undo what the operator has paused or resumed since.
+func (c *Cluster) restorePauses(ctx context.Context, d *exec.Driver, claim []core.Write) error {
 	home := c.Stores.Home(core.Standard)
 	page := d.Do(ctx, core.List(home, keys.PausesPrefix, "", mostPauseCopies))
 	if page.Outcome != core.OK {
@@ -114,7 +117,7 @@ func (c *Cluster) restorePauses(ctx context.Context, d *exec.Driver) error {
 			val, _ := format.Unseal(item.Key, d.Do(ctx, core.ReadTail(core.Obj{Store: home, Key: item.Key}, format.MaxSealed)).Val)
 			pause, _ := format.DecodePause(val) // The key alone counts: without the rest, the pause lacks its reason.
 			pause.Until = until
-			if err := c.putPause(ctx, pause, min(left, core.Ms(MostPause.Milliseconds())), q); err != nil {
+			if err := c.putPause(ctx, min(left, core.Ms(MostPause.Milliseconds())), slices.Concat(claim, admin.Pause(pause, q))); err != nil {
 				return err
 			}
 		}

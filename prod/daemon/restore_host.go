@@ -26,7 +26,8 @@ func (c *Cluster) runRestore(ctx context.Context, step func(core.Turn, *core.Env
 	h, err = c.newHost("backup", nil, c.Log, func(o *exec.Options) {
 		meta := &oneConnection{session: o.Meta, db: c.meta, stop: stop}
 		o.Meta, o.JoinedScans, o.ScanAt = meta, meta, meta.Rows
-		o.Interceptor = beforePublishing{stepwiseDeletes{meta}, func(ctx context.Context) error { return c.restorePauses(ctx, h.driver) }, c.Log}
+		pauses := func(ctx context.Context, claim []core.Write) error { return c.restorePauses(ctx, h.driver, claim) }
+		o.Interceptor = beforePublishing{stepwiseDeletes{meta}, pauses, c.Log}
 		o.Stores, _ = c.guardedByClock(meta)
 	})
 	if err != nil {
@@ -82,18 +83,22 @@ func (o *oneConnection) Rows(ctx context.Context, rev int64, from, end string, l
 // process can start. If that fails, the machine tries again.
 type beforePublishing struct {
 	exec.Interceptor
-	do  func(context.Context) error
+	do  func(ctx context.Context, compares []core.Write) error
 	log *slog.Logger
 }
 
 func (b beforePublishing) Perform(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply {
 	if slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VPut && w.Version.Key == keys.ClusterKey }) {
-		if err := b.do(ctx); err != nil {
+		if err := b.do(ctx, comparesOf(op.Txn)); err != nil {
 			b.log.Warn("the restore cannot finish yet", "err", err)
 			return core.Reply{Outcome: core.Unknown}
 		}
 	}
 	return b.Interceptor.Perform(ctx, op, send)
+}
+
+func comparesOf(txn []core.Write) []core.Write {
+	return slices.DeleteFunc(slices.Clone(txn), func(w core.Write) bool { return w.Verb != core.VIf })
 }
 
 // deleteRows is how many rows of a range a restore deletes in one transaction.
@@ -109,7 +114,7 @@ func (s stepwiseDeletes) Perform(ctx context.Context, op core.Op, send func(core
 		return send(op)
 	}
 	rest := slices.Clone(op.Txn)
-	compares := slices.DeleteFunc(slices.Clone(rest), func(w core.Write) bool { return w.Verb != core.VIf })
+	compares := comparesOf(rest)
 	for i := range rest {
 		for rest[i].Verb == core.VDelRange {
 			from, end := rest[i].Version.Key, rest[i].Val

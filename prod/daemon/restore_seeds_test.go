@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
+	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
@@ -30,7 +31,8 @@ func TestSeedsOfRestores(t *testing.T) {
 		c.Step("restore", 3, s.restore)
 		c.Faults(4, "meta write", "meta", "std write", "std read", "std list")
 		// Few requests decide which of two restores wins, so they get faults of their own.
-		c.Faults(2, "meta write "+keys.RestoringKey, "std list "+s.generations, "std write "+s.generations)
+		c.Faults(2, "meta write "+keys.RestoringKey, "std read "+s.prefix+keys.PausesPrefix,
+			"std list "+s.prefix+keys.GenerationsPrefix, "std write "+s.prefix+keys.GenerationsPrefix)
 		c.Step("interrupt", 1, func() { s.interrupt() })
 		c.Step("snapshot", 2, func() { rollBack = s.meta.Snapshot() })
 		c.Step("roll back", 2, func() {
@@ -50,7 +52,8 @@ type restoreSeed struct {
 	meta    *memstores.Table
 	streams []*acknowledged
 
-	generations string // the prefix of their objects in the bucket
+	prefix string // of the cluster's objects
+	paused bool   // whether the published rows must have the pause
 
 	running, rivals int // restores now, and at most
 	succeeded       int
@@ -102,7 +105,8 @@ func (s *restoreSeed) withCluster(do func(context.Context, *Cluster, *Session)) 
 
 // serve draws the life of the cluster, up to the crash.
 func (s *restoreSeed) serve(ctx context.Context, c *Cluster, session *Session) {
-	s.generations = c.identity.ID + "/" + keys.GenerationsPrefix
+	s.prefix = c.identity.ID + "/"
+	s.copyPause(ctx, c)
 	star, err := c.StartStar(StarConfig{ID: "s"})
 	s.must(err)
 	defer star.Kill()
@@ -128,6 +132,25 @@ func (s *restoreSeed) serve(ctx context.Context, c *Cluster, session *Session) {
 		}
 		s.must(err)
 	}
+}
+
+func (s *restoreSeed) copyPause(ctx context.Context, c *Cluster) {
+	h, err := c.newHost("pauses", nil, c.Log, nil)
+	s.must(err)
+	defer h.endAsCrash()
+	until := WallClock() + core.Ms(MostPause.Milliseconds())
+	if s.paused = c.copyPauses(ctx, h.driver, map[string]string{keys.PauseObject(keys.GC, until): ""}); !s.paused {
+		s.Fatal("the pause is not copied")
+	}
+}
+
+// checkPause expects the pause once, and then resumes it as an operator would.
+func (s *restoreSeed) checkPause() {
+	if paused := s.meta.Apply(core.Get(keys.Pause(keys.GC))).Outcome == core.OK; paused != s.paused {
+		s.Fatalf("the restored cluster is paused: %t", paused)
+	}
+	s.meta.Apply(core.Txn(admin.Resume(keys.GC)...))
+	s.paused = false
 }
 
 func (s *restoreSeed) isPublished() bool {
@@ -171,6 +194,7 @@ func (s *restoreSeed) checkRows() {
 	if !s.isPublished() {
 		return
 	}
+	s.checkPause()
 	for _, want := range s.streams {
 		stream, err := format.DecodeStream(s.meta.Apply(core.Get(keys.Stream(want.id))).Val)
 		from, end := keys.RefRange(want.id, uint64(max(len(want.records)-1, 0)))
