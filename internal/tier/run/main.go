@@ -44,6 +44,11 @@ func run(args []string) error {
 	if name != "quick" { // The other tiers skip themselves, but quick tests do not.
 		flags = append([]string{"-run", "^(" + strings.Join(names, "|") + ")$"}, flags...)
 	}
+	if race {
+		// The detector can abort if two threads fire timers of one bubble (go.dev/issue/78156). It finds races by the
+		// order of events, and needs no second thread for that.
+		flags = append([]string{"-cpu", "1"}, flags...)
+	}
 	cmd := exec.Command("go", slices.Concat([]string{"test", "-json"}, dirs, flags)...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), tier.Variable+"="+name), os.Stderr
 	events, err := cmd.StdoutPipe()
@@ -58,7 +63,7 @@ func run(args []string) error {
 		r.repeat = "RAPID_SEED=" + seed + " " + r.repeat
 	}
 	if race {
-		r.repeat += " -race"
+		r.repeat += " -race -cpu 1"
 	}
 	if err = errors.Join(r.read(events), cmd.Wait(), r.saveTimes(os.Getenv("NOVA_TEST_TIMES"))); err != nil {
 		return fmt.Errorf("the %s tests have FAILED (%w). To repeat:\n  %s", name, err, strings.Join(r.failures, "\n  "))

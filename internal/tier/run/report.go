@@ -80,11 +80,12 @@ func (r *report) endPackage(e event, outputs map[string][]byte) {
 		r.print(strings.Join(lines[max(len(lines)-1, 0):], ""))
 		return
 	}
-	for _, name := range slices.Backward(slices.Sorted(maps.Keys(outputs))) {
-		r.print(string(outputs[name]))
-	}
 	if !slices.ContainsFunc(r.failures, func(c string) bool { return strings.HasPrefix(c, r.command(e.Package)+" ") }) {
 		r.fail(e.Package, "")
+		r.print(fmt.Sprintf("--- FAIL: %s (%.2fs)\n", e.Package, e.Elapsed)) // A search of a long log looks for this.
+	}
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(outputs))) {
+		r.print(string(outputs[name]))
 	}
 }
 

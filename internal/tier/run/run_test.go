@@ -102,7 +102,7 @@ func TestAFailurePrintsItsOutputAndItsCommand(t *testing.T) {
 		{"Action":"output","Package":"nova/b","Test":"TestHangs","Output":"timed out\n"}
 		{"Action":"fail","Package":"nova/b"}`))
 	want := []string{"go test ./a -run '^TestBad$'", "go test ./b"}
-	if err != nil || out.String() != "wrong\ntimed out\n" || !slices.Equal(r.failures, want) {
+	if err != nil || out.String() != "wrong\n--- FAIL: nova/b (0.00s)\ntimed out\n" || !slices.Equal(r.failures, want) {
 		t.Errorf("printed %q with the commands %q: %v", &out, r.failures, err)
 	}
 }
