@@ -57,11 +57,12 @@ func firstViolation(t *testing.T, seeds uint64, omitted string, places map[strin
 
 // run is one seed.
 type run struct {
-	disk    *memfs.Disk // too small for a ballast
-	random  *rand.Rand
-	omitted string
-	server  *memfs.Process
-	calm    bool // calls neither wait nor fail
+	disk      *memfs.Disk // too small for a ballast
+	random    *rand.Rand
+	omitted   string
+	server    *memfs.Process
+	ofCluster int  // so many first requests are about the only object that is replaced
+	calm      bool // calls neither wait nor fail
 
 	mu       sync.Mutex
 	places   map[string]bool
@@ -97,6 +98,7 @@ func (o *object) bytes(version int) string { return fmt.Sprintf("%s has version 
 func (r *run) live() {
 	r.objects = []*object{{key: "id/nova/cluster"}}
 	faulty := r.random.IntN(2) == 0
+	r.ofCluster = r.random.IntN(2) * 16
 	for move := 0; move < movesOfASeed && r.broken == ""; move++ {
 		switch n := r.random.IntN(400); {
 		case r.server == nil || r.server.Ended():
@@ -195,7 +197,7 @@ func (r *run) request() {
 	owner, p, s := r.owner, r.server, r.owner.Store
 	kind, isServer := r.random.IntN(10), r.random.IntN(3) > 0
 	o := r.objects[max(len(r.objects)-1-r.random.IntN(2), 1)]
-	if r.random.IntN(6) == 0 {
+	if r.random.IntN(6) == 0 || r.requests <= r.ofCluster {
 		o = r.objects[0]
 	}
 	if !isServer && kind < 7 {

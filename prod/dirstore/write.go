@@ -58,6 +58,9 @@ func (s *Store) Replace(key string, body *exec.Body) error {
 		return err
 	}
 	return s.withTemporary(body, func(temporary string) error {
+		if err := s.prepareToReplace(path); err != nil {
+			return err
+		}
 		second := temporary + "-renamed" // The file must have two links until it is durable.
 		if err := s.fs.Link(temporary, second); err != nil {
 			return err
@@ -67,6 +70,16 @@ func (s *Store) Replace(key string, body *exec.Body) error {
 		}
 		return s.syncNewName(path, temporary)
 	})
+}
+
+// prepareToReplace syncs the name of a file whose writer has not finished. The rename takes one of its two links,
+// so a reader that has it open would take it for durable.
+func (s *Store) prepareToReplace(path string) error {
+	info, err := s.fs.Stat(path)
+	if err == nil && info.Mode().IsRegular() {
+		err = s.makeDurable(path, info)
+	}
+	return unlessMissing(err)
 }
 
 // errUnsynced keeps a temporary file, whose link tells readers to sync.
