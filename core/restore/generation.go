@@ -9,8 +9,8 @@ import (
 )
 
 // chooseGeneration takes the number after the highest that the stores have, and renews the claim before it is used.
-// A restore that takes the metastore later also lists later, and so chooses no lower number from the same stores.
-// If this one stalls, its generation therefore does not end that one's cluster (docs/decisions/0120-stragglers.md).
+// A restore that takes the metastore later also lists later, and so chooses no lower number: a stalled one does not
+// end its successor's cluster. docs/decisions/0120-stragglers.md has the two exceptions.
 func (r *Restore) chooseGeneration(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
 	highest, v := r.newestGeneration(t, o.all(e), max(r.taken, r.Report.Backup.Generation))
 	if v == core.Done {
