@@ -14,7 +14,7 @@
 //   - done/ID, in the source, says for a status where a run has left a whole copy.
 //   - taken, in the target, says that it is a server's store now, and no copy any more.
 //
-// A source keeps two objects for each target that it was ever copied to, and one more while a run is unfinished.
+// A source keeps two objects for each target that it was ever copied to, and up to two more while a run is unfinished.
 package mirror
 
 import (
@@ -64,6 +64,10 @@ type State struct {
 	Servers []string // the objects of generations and terms that runs may have written
 	Closed  bool     // a server is about to take the target, and no run may go on
 	Writer  string   // a nonce, by which a process recognises its own state
+
+	// Overtaken is the unfinished run before Pending, or "". It may still write its mark to the target. The source
+	// keeps that mark too, or Admit would refuse the result of Rebuild.
+	Overtaken Run `json:",omitempty"`
 }
 
 // StateKey is the key of a target's n-th state.
@@ -175,12 +179,13 @@ const lateServers = 256
 
 // Plan takes the arguments of Admit, and what Listings.Select has chosen since.
 func (s *State) Plan(run Run, target, runs, chosen []core.Item) Plan {
-	p := Plan{Before: State{Whole: s.Whole, Objects: s.Objects, Damaged: s.Damaged, Pending: run}, After: State{Whole: run}}
+	p := Plan{Before: State{Whole: s.Whole, Objects: s.Objects, Damaged: s.Damaged, Pending: run, Overtaken: s.Pending}, After: State{Whole: run}}
 	wanted := slices.DeleteFunc(slices.Clone(chosen), func(item core.Item) bool {
 		if strings.HasPrefix(item.Key, RunsPrefix) && !slices.Contains(runs, item) { // That run may have listed later slots.
 			return true
 		}
-		return item.Key == RunsPrefix+string(s.Whole) || item.Key == RunsPrefix+string(s.Pending) // This run deletes them.
+		of, isMark := strings.CutPrefix(item.Key, RunsPrefix)
+		return isMark && slices.Contains([]Run{s.Whole, s.Pending, s.Overtaken}, Run(of)) // This run deletes them.
 	})
 	wanted = sorted(append(wanted, core.Item{Key: RunsPrefix + string(run)}))
 	// A source that has gone back behind an unfinished run gives the same keys to other objects.

@@ -185,9 +185,9 @@ func (c *copier) run(ctx context.Context) error {
 
 // transfer performs a plan, until the new copy is whole.
 func (c *copier) transfer(ctx context.Context, t *target, plan *mirror.Plan) error {
-	interrupted := t.state.Pending
+	interrupted := t.state.Overtaken
 	if c.rebuilt { // That run may be another target's.
-		interrupted = ""
+		plan.Before.Overtaken = ""
 	}
 	if err := t.discard(ctx, plan.Discard); err != nil {
 		return err
@@ -216,6 +216,9 @@ func (c *copier) transfer(ctx context.Context, t *target, plan *mirror.Plan) err
 		if err := c.add(ctx, t, items); err != nil {
 			return err
 		}
+	}
+	if err := c.forget(ctx, plan.Before.Overtaken); err != nil { // The target has this run's mark now, which is newer.
+		return err
 	}
 	plan.After.Damaged = c.damaged
 	return t.advance(ctx, plan.After)
