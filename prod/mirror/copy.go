@@ -256,6 +256,9 @@ func (c *copier) addOne(ctx context.Context, t *target, item core.Item) error {
 	if err := c.unlessAccepted(damage); err != nil {
 		return err
 	}
+	if object.isCutShort() { // The next listing has its new size.
+		return errGone
+	}
 	if err := t.put(ctx, &object); err != nil {
 		return err
 	}

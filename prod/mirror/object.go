@@ -97,6 +97,11 @@ func (s store) readChunks(ctx context.Context, item core.Item) (chunks []format.
 	return slices.DeleteFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return c.Len == 0 }), checked, nil
 }
 
+// isCutShort reports whether a large object has ended before its listed size.
+func (o *object) isCutShort() bool {
+	return o.parts != nil && int64(len(o.parts))*o.from.partBytes() < o.Size
+}
+
 // part reads a part of a large object again.
 func (o *object) part(ctx context.Context, i int) (string, error) {
 	size := o.from.partBytes()
