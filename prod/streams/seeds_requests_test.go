@@ -39,7 +39,6 @@ type question struct {
 	tookHold func() bool // for a request that must not be repeated then
 
 	repeated bool
-	took     time.Duration // the last try
 	answer   *httptest.ResponseRecorder
 }
 
@@ -113,7 +112,7 @@ func (q *question) send() bool {
 	for q.answer.Code >= 500 && q.answer.Code != http.StatusNotImplemented && q.isShaken() && (!q.repeated || !q.isOneOf(q.refusals...)) {
 		time.Sleep(time.Second)
 		if q.tookHold != nil {
-			time.Sleep(2 * q.took) // The star backs off, and may yet write the records.
+			time.Sleep(2 * q.longestTry) // The star backs off, also for earlier requests, and may yet write the records.
 		}
 		q.repeated = true
 		if q.tookHold != nil && q.tookHold() {
@@ -143,7 +142,7 @@ func (q *question) try(ctx context.Context) {
 	}
 	began := time.Now()
 	q.answer = record(q.handlers[q.Below("server", 2)], r)
-	q.took = time.Since(began)
+	q.longestTry = max(q.longestTry, time.Since(began))
 	if q.method == "GET" && ctx.Err() != nil { // Nobody is left to see that the answer breaks off.
 		q.answer.Code = brokenOff
 	}

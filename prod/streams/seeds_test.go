@@ -62,6 +62,8 @@ func TestSeedsOfTheService(t *testing.T) {
 
 type seed struct {
 	*steptest.Case
+	longestTry time.Duration // of any request
+
 	meta     *memstores.Table
 	services [2]*Service
 	handlers [2]http.Handler
