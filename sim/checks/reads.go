@@ -27,7 +27,7 @@ type reads struct {
 type probed struct {
 	object    core.Obj
 	asksForGC bool // so much of the object was dead already that the reap-check must ask for a GC
-	damaged   bool // it was listed as damaged, then or when the reap-check sent a transaction
+	damaged   bool // it was listed as damaged: then, when the reap-check sent a transaction, or by one
 }
 
 // place is where a machine sends its effects from.
@@ -63,7 +63,7 @@ func (j *Judge) EffectSent(s *sim.Sim, e *sim.Effect) {
 		object := core.Obj{Store: op.Store, Key: op.Key}
 		j.reads.probes[place{e.Proc, e.Path}] = probed{object, j.law.AsksForGC(object), isListedAsDamaged(s, op.Key)}
 	} else if p, known := j.reads.probes[place{e.Proc, e.Path}]; known && op.Kind == core.KTxn && !p.damaged {
-		p.damaged = isListedAsDamaged(s, p.object.Key) // The reap-check itself may have listed it.
+		p.damaged = isListedAsDamaged(s, p.object.Key) || listsAsDamaged(op.Txn, p.object.Key)
 		j.reads.probes[place{e.Proc, e.Path}] = p
 	}
 }
@@ -205,4 +205,12 @@ func isListedAsDamaged(s *sim.Sim, object string) (listed bool) {
 		return !listed
 	})
 	return listed
+}
+
+func listsAsDamaged(txn []core.Write, object string) bool {
+	from, end := keys.DamagedRecordsRange()
+	return slices.ContainsFunc(txn, func(w core.Write) bool {
+		damage, _ := format.DecodeDamagedRecords(w.Val) // Other values name no object.
+		return from <= w.Version.Key && w.Version.Key < end && damage.Object == object
+	})
 }
