@@ -29,7 +29,7 @@ func Handover(d *core.Dials) core.Ms { return min(250, d.RequestLife/32) }
 // Processes of one metastore finish each other's proposals. A store that fails is left out.
 //
 // Done: the process may stamp, unless there is a Finding. Again: no standard store or no metastore
-// has answered, or NoSpace.
+// has answered, the metastore was emptied, or NoSpace.
 type TakeTerm struct {
 	step   termStep
 	calls  fanout.Calls
@@ -58,6 +58,7 @@ const (
 	termCheckStores
 	termWriteRow
 	termReadStamp
+	termReadRowAgain
 	termBeginLog
 	termDeleteEarlier
 )
@@ -87,6 +88,8 @@ func (m *TakeTerm) Step(t core.Turn, e *core.Env) core.Verdict {
 			if reply, v = m.calls.One(t, func() core.Op { return core.Get(keys.StampKey) }); v == core.Done {
 				m.stamp = reply.Row(keys.StampKey).Rev
 			}
+		case termReadRowAgain:
+			v = m.checkNotEmptied(t)
 		case termBeginLog:
 			key := keys.TermLog(e.Generation, m.stamp, keys.LogTermOf(m.row.Current))
 			v = m.write(t, e, standardOf(e, m.stores), key, format.EncodeRows(nil), expiry(&e.Dials, m.confirmed, t.Now))
@@ -120,6 +123,19 @@ func (m *TakeTerm) readRow(t core.Turn, e *core.Env) (termStep, core.Verdict) {
 		return termCreateObject, v
 	}
 	return termCheckStores, v
+}
+
+// checkNotEmptied tells a metastore that has never stamped from one that was just emptied. A term that begins
+// at stamp 0 voids the whole log of the earlier terms, which a restore of the latter needs.
+func (m *TakeTerm) checkNotEmptied(t core.Turn) core.Verdict {
+	if m.stamp != 0 || m.row.Current == 1 {
+		return core.Done
+	}
+	reply, v := m.calls.One(t, func() core.Op { return core.Get(keys.TermKey) })
+	if v == core.Done && termOf(reply.Val).Current < m.row.Current {
+		return core.Again
+	}
+	return v
 }
 
 // writeRow makes the proposed term current. If the proposal is older than the machine, a copy may

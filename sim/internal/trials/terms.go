@@ -2,6 +2,7 @@ package trials
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"nova/core"
@@ -30,8 +31,52 @@ func (t *trial) terms() {
 		row.Proposed, row.Nonce = row.Proposed+1, "of a crashed process"
 		t.put(keys.TermKey, row.Encode())
 	}
+	if t.oneIn(4) {
+		w.emptyDuringTerm()
+		return
+	}
 	w.aside = t.world.Clone().Meta
 	w.race(pick(t, []func() bool{w.take, w.logChange}))
+}
+
+// emptyDuringTerm empties the metastore soon after one of the writes of a process that takes a term. A restore then
+// needs all of the log.
+func (w *twins) emptyDuringTerm() {
+	w.logChange()
+	needed, writes, skipped := w.validLog(), 1+w.random.IntN(3), w.random.IntN(3)
+	w.before = func(op *core.Op) {
+		if op.Kind == core.KTxn {
+			writes--
+		}
+		if op.Kind != core.KGet || writes > 0 {
+			return
+		}
+		if skipped--; skipped == -1 {
+			w.note("the metastore is emptied")
+			w.swap()
+		}
+	}
+	w.take()
+	if w.before = nil; skipped < 0 {
+		w.swap()
+	}
+	valid := w.validLog()
+	for _, key := range needed {
+		if !slices.Contains(valid, key) {
+			w.wrong("a term of an emptied metastore has made a restore ignore " + key)
+		}
+	}
+}
+
+// validLog returns the keys of the log objects that are not void.
+func (w *twins) validLog() (valid []string) {
+	var history backup.History
+	for i := range w.home().Len() {
+		if key := w.home().Object(i).Key; strings.HasPrefix(key, keys.LogsPrefix) && !history.Void(key) {
+			valid = append(valid, key)
+		}
+	}
+	return valid
 }
 
 // swap puts the other metastore into the world.
