@@ -7,7 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 	"nova/scenarios"

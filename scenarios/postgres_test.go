@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/internal/pgtest"
-	"nova/internal/tier"
+	"nova/internal/testkit/pgtest"
+	"nova/internal/testkit/tier"
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"

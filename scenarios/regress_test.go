@@ -14,7 +14,7 @@ import (
 	"nova/core/law"
 	"nova/faults"
 	"nova/faults/mutants"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/record"
 	"nova/sim/replay"

@@ -19,7 +19,7 @@ import (
 	"nova/core"
 	"nova/core/law"
 	"nova/faults"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 )

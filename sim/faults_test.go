@@ -6,7 +6,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/faults"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"nova/faults"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // It compiles the core and the simulator again.

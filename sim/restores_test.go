@@ -3,7 +3,7 @@ package sim_test
 import (
 	"testing"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"

@@ -20,7 +20,7 @@ import (
 	"nova/faults"
 	"nova/faults/boundaries"
 	"nova/internal/human"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/coverage"

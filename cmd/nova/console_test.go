@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 var screenshots = flag.String("screenshots", "", "directory for pictures of the console and of the page for streams")

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/novabin"
-	"nova/internal/poll"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/poll"
 	"nova/prod/s3store"
 )
 

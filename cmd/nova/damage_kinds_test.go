@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/s2"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/poll"
-	"nova/internal/tier"
+	"nova/internal/testkit/poll"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"

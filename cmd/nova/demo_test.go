@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"nova/cmd/nova/demo"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // texts writes inputs of every awkward kind, and says how many lines they have.

@@ -13,7 +13,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 func deployFile(t *testing.T, name string) string {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"nova/internal/child"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/history"

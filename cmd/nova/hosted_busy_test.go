@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/s3store"
 )
 

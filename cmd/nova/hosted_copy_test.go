@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"nova/core/keys"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/mirror"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"nova/cmd/nova/demo"
-	"nova/internal/novabin"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/tier"
 )
 
 var (

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // shell is a command line of a page, in whose path nova is the test's own binary.

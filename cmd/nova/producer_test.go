@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/novabin"
-	"nova/internal/poll"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/poll"
 )
 
 // Spec W4: nova stream append sends each line of a live producer without waiting for the next.

@@ -18,7 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/pflag"
 
-	"nova/internal/poll"
+	"nova/internal/testkit/poll"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write docs/settings.md and docs/metrics.md again")

@@ -10,8 +10,8 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"nova/internal/pgtest"
-	"nova/internal/tier"
+	"nova/internal/testkit/pgtest"
+	"nova/internal/testkit/tier"
 )
 
 // One server has the manifest's command line and one Compose's, with other addresses and files. Each

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/poll"
-	"nova/internal/tier"
+	"nova/internal/testkit/poll"
+	"nova/internal/testkit/tier"
 )
 
 // Two stars each lead a stream, and each forwards requests for the other's.

@@ -8,8 +8,8 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/machinetest"
-	"nova/internal/tier"
+	"nova/internal/testkit/machinetest"
+	"nova/internal/testkit/tier"
 )
 
 // cuts are the faults that each effect meets. CrashBefore comes first.

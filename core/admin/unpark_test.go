@@ -11,7 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plain"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 func TestUnparkIsPlain(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // toy is a duty that resolves its marker, unless the marker's identity says

@@ -8,7 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plain"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 func TestReapAndOrphanArePlain(t *testing.T) {

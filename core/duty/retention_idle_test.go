@@ -9,7 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // createExpired makes a stream whose only record has expired.

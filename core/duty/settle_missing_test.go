@@ -9,7 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // unabsorbedWorld is a chain of a dead star with 12 committed slots, none of them absorbed. Each has

@@ -7,8 +7,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/machinetest"
-	"nova/internal/tier"
+	"nova/internal/testkit/machinetest"
+	"nova/internal/testkit/tier"
 )
 
 // Spec C20: Fifty rewrites lose their race. Their outputs are gone after the grace.

@@ -8,7 +8,7 @@ import (
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // longStream is a metastore with one stream of full catalog rows, and a marker for it.

@@ -8,7 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/guard"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 var stores = core.Stores{ByClass: [core.Classes][]core.Store{{"home"}, {"fast"}}}

@@ -9,7 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 const day = core.Ms(24 * 60 * 60 * 1000)

@@ -7,7 +7,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // probed is a world with one settled object of four chunks, and its entry.

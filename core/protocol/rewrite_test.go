@@ -10,7 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plain"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 func TestRewriteIsPlain(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 	"nova/sim/world"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // stepName says where a rewrite stands, for the table.

@@ -8,7 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/protocol"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // busyStar appends to each of 40 streams ten times a second, for 20 seconds.

@@ -9,7 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/protocol"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // pausePut pauses a process just before it delivers its next slot PUT.

@@ -9,7 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // count counts, from now on, the effects of a kind whose first key has a prefix.

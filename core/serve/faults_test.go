@@ -5,7 +5,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // A star is cut at every effect, before it and after it; its streams go on

@@ -7,7 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // slotOfAnother is a whole slot as another cluster writes it, whose star has the

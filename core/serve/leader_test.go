@@ -8,7 +8,7 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // createLed creates streams for the first epoch of star s1.

@@ -6,7 +6,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // Only the star's memory proves that its last slot, which the store has lost, was acknowledged.

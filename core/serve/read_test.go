@@ -8,7 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // planned joins the plans that a reader makes one after another: with short pages, each is short.

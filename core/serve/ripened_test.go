@@ -8,7 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/protocol"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 // A batch marker that was made ripe for a teardown while its batch is absorbed stays as it is,

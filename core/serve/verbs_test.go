@@ -7,7 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 )
 
 func creating(c *Create, s Spec) func(t core.Turn, e *core.Env) core.Verdict {

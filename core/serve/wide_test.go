@@ -6,7 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/protocol"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // Spec C35.

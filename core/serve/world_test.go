@@ -7,7 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/machinetest"
+	"nova/internal/testkit/machinetest"
 	simworld "nova/sim/world"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"nova/faults"
 	"nova/faults/mutants"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // The canary is a bug that breaks a share of the seeds that is known: about a third

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"nova/faults"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 
 	"nova/faults"
 	"nova/faults/mutants"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 const wellFormed = `breaks: a sentence

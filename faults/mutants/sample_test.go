@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"nova/faults/boundaries"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 var (

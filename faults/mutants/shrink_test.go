@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 var shrinkAll = flag.Duration("shrink", 0, "shrink what kills every planted bug, each for so long, and say to how many events (0: a few, that shrink soon)")

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // Clients borrow, extend, fall silent and leave. The pool counts what they hold, lends no more than it has, serves

@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"pgregory.net/rapid"
 
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // A configuration or a request is put together from parts, of which a few may be wrong. It is accepted if none

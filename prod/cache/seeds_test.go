@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"pgregory.net/rapid"
 
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // Clients read and delete through a cache with room for a few objects, while the store fails and clients stall or

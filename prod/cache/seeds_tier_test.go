@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/exec"
 )
 

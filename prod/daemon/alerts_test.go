@@ -21,8 +21,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/memstores"
-	"nova/internal/tier"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/tier"
 )
 
 // alerts is where the rules are.

@@ -10,7 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 )
 
 // A process that started in format 1 logs its first change after the switch, and deletes nothing

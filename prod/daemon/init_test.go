@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 
 	"nova/core"
-	"nova/internal/memstores"
 	"nova/internal/remedy"
-	"nova/internal/tier"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/tier"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )

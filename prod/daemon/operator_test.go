@@ -16,7 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 )
 
 func TestNodesOfRows(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/exec"
 )
 

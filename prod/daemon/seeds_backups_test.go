@@ -15,7 +15,7 @@ import (
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/core/serve"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/internal/start"
 )
 

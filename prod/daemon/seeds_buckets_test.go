@@ -12,7 +12,7 @@ import (
 	"nova/core/backup"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // Buckets are retired, whether they answer or not. Records are lost only with consent, and only those without another copy.

@@ -14,7 +14,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/internal/wait"
 )
 

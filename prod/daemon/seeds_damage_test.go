@@ -17,7 +17,7 @@ import (
 	"nova/core/admin"
 	"nova/core/backup"
 	"nova/core/keys"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // Objects are lost, damaged and misplaced. Operators find out which records suffer, repair them, or accept their loss.

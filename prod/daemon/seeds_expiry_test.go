@@ -12,8 +12,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/memstores"
-	"nova/internal/steptest"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/steptest"
 )
 
 // A reader is slow, its clock is ahead, and the policy may be lifted under it. It gets no record that has expired,

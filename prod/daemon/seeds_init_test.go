@@ -12,8 +12,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/format0"
-	"nova/internal/memstores"
-	"nova/internal/steptest"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/steptest"
 	"nova/prod/mirror"
 	"nova/prod/s3store"
 )

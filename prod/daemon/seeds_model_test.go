@@ -15,8 +15,8 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/core/serve"
-	"nova/internal/memstores"
-	"nova/internal/steptest"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/steptest"
 	"nova/internal/wait"
 	"nova/prod/s3store"
 )

@@ -21,7 +21,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // What operators and their monitoring are told is true, or an error.

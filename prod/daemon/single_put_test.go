@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/s3store"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
-	"nova/internal/memstores"
-	"nova/internal/tier"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/tier"
 )
 
 // An auditor with endless work shares a store that takes 100 requests a second with a star.

@@ -23,7 +23,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 )

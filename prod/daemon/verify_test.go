@@ -11,7 +11,7 @@ import (
 	"nova/core"
 	"nova/core/law"
 	"nova/core/serve"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/exec"
 )
 

@@ -22,9 +22,9 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/steptest"
+	"nova/internal/testkit/memfs"
+	"nova/internal/testkit/steptest"
 	"nova/internal/vfs"
-	"nova/internal/vfs/memfs"
 )
 
 // These are the seeds of TestAPowerCutTakesBackNoAnswer, with new numbers on every push.

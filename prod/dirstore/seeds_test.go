@@ -16,9 +16,9 @@ import (
 	"testing/synctest"
 
 	"nova/core"
-	"nova/internal/tier"
+	"nova/internal/testkit/memfs"
+	"nova/internal/testkit/tier"
 	"nova/internal/vfs"
-	"nova/internal/vfs/memfs"
 )
 
 // A seed has a server and commands send requests to one directory. It draws the order of their system

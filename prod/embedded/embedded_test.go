@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 const testBucket = "nova-standard-0"

@@ -12,7 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 func TestEtcdProcess(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/backend/posix"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // TestCutCompletion puts a directory into the state in which a gateway killed

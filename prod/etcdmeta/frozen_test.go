@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"nova/core"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/etcdmeta"
 )
 

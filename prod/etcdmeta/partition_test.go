@@ -20,7 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"nova/core"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/front"

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // Machines send reads and transactions that share requests, while the metastore fails, a guard withholds some, and

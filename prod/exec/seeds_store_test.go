@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // seedStore is a store of an objectSeed. It judges each write that lands.

@@ -15,7 +15,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // A driver with a small cache reads, rewrites and deletes objects whose replicas may be missing or damaged, while

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nova/internal/certtest"
 	"nova/internal/reload"
+	"nova/internal/testkit/certtest"
 )
 
 func TestTheExpiryOfACertificateIsReported(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/front"
 )
 

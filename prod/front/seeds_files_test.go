@@ -13,8 +13,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"nova/internal/certtest"
-	"nova/internal/steptest"
+	"nova/internal/testkit/certtest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/front"
 	"nova/prod/internal/access"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/internal/wait"
 	"nova/prod/front"
 	"nova/prod/internal/access"

@@ -15,8 +15,8 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
-	"nova/internal/memstores"
-	"nova/internal/steptest"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/steptest"
 	"nova/prod/budget"
 	"nova/prod/front"
 	"nova/prod/front/memory"

@@ -9,7 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/s3store"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/memstores"
 	"nova/internal/provider"
+	"nova/internal/testkit/memstores"
 )
 
 // memoryBucket makes a directory in memory count as a bucket, without the cost of HTTP. It sends nothing.

@@ -20,8 +20,8 @@ import (
 	"nova/core/keys"
 	"nova/core/mirror"
 	"nova/core/plan"
-	"nova/internal/memstores"
-	"nova/internal/steptest"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/steptest"
 	"nova/prod/s3store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/mirror"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/s3store"
 )
 

@@ -17,8 +17,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/mirror"
-	"nova/internal/memstores"
-	"nova/internal/steptest"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/steptest"
 	"nova/prod/s3store"
 )
 

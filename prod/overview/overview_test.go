@@ -12,7 +12,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/internal/pgtest"
+	"nova/internal/testkit/pgtest"
 )
 
 // BenchmarkCalls times requests one after the other.

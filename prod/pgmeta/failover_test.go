@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/pgtest"
-	"nova/internal/tier"
+	"nova/internal/testkit/pgtest"
+	"nova/internal/testkit/tier"
 )
 
 // noticed insists that after an event no request of a client reaches the server unchecked.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/internal/pgtest"
-	"nova/internal/tier"
+	"nova/internal/testkit/pgtest"
+	"nova/internal/testkit/tier"
 	"nova/prod/exec"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/internal/pgtest"
-	"nova/internal/tier"
+	"nova/internal/testkit/pgtest"
+	"nova/internal/testkit/tier"
 )
 
 // No connection is made: newDatabase only parses.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/pgtest"
-	"nova/internal/tier"
+	"nova/internal/testkit/pgtest"
+	"nova/internal/testkit/tier"
 )
 
 func TestRows(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/pgtest"
+	"nova/internal/testkit/pgtest"
 )
 
 // openIdle returns a database that sends no request by itself.

@@ -12,7 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/embedded"
 	"nova/prod/s3store"
 )

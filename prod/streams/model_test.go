@@ -20,7 +20,7 @@ import (
 
 	"nova/core"
 	"nova/internal/model"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"

@@ -16,7 +16,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/front"
 	"nova/prod/s2"
 	"nova/prod/streams/internal/routes"

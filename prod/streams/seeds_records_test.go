@@ -12,7 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/format0/client"
 	"nova/prod/front"
 	"nova/prod/s2"

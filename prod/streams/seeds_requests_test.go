@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/s2"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/s2"
 )
 

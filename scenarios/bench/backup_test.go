@@ -17,7 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
-	"nova/internal/novabin"
+	"nova/internal/testkit/novabin"
 	"nova/prod/client"
 	"nova/prod/s3store"
 	"nova/scenarios/internal/fleet"

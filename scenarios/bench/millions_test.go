@@ -13,7 +13,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/poll"
+	"nova/internal/testkit/poll"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"

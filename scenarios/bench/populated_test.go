@@ -12,7 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/novabin"
+	"nova/internal/testkit/novabin"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"

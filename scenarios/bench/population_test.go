@@ -16,7 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/internal/pgtest"
+	"nova/internal/testkit/pgtest"
 	"nova/prod/client"
 	"nova/prod/exec"
 )

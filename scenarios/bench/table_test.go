@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/novabin"
+	"nova/internal/testkit/novabin"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"nova/internal/novabin"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/embedded"
 	"nova/prod/mirror"

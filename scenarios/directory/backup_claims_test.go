@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 )
 

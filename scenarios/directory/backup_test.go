@@ -16,7 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/mirror"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"

@@ -24,7 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nova/internal/child"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

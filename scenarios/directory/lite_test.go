@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"nova/internal/child"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

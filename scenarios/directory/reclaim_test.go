@@ -17,7 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/datadir"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/dirstore"

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 func TestTheAdviceForAStrayFileEndsItsAlert(t *testing.T) {

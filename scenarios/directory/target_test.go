@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
 )

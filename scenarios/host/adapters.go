@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 	"nova/sim/world"

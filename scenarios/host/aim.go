@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 )
 
 // aims makes events coincide. Every passing state of a process, such as a start, a handover, a create or

@@ -9,7 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/admin"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"

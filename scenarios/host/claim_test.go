@@ -7,7 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim/world"
 )
 

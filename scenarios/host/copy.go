@@ -8,7 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/sim/world"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"

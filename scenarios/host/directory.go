@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/memstores"
-	"nova/internal/vfs/memfs"
+	"nova/internal/testkit/memfs"
+	"nova/internal/testkit/memstores"
 	"nova/prod/dirstore"
 	"nova/prod/s3store"
 	"nova/sim/world"

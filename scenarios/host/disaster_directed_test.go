@@ -20,7 +20,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/sim/world"

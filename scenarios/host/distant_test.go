@@ -15,7 +15,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/s3store"
 )

@@ -13,7 +13,7 @@ import (
 
 	"nova/core"
 	"nova/core/law"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/journal"
 	"nova/prod/s2"
 )

@@ -10,7 +10,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/s2"
 )
 

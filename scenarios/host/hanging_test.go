@@ -14,7 +14,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/budget"
 	"nova/prod/s2"
 )

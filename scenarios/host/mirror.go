@@ -13,7 +13,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/mirror"
 	"nova/prod/s3store"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/mirror"
 	"nova/prod/s3store"
 	"nova/sim/world"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 )
 
 // fault is one kind of thing that goes wrong around a process.

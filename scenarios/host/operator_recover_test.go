@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"nova/core/restore"
-	"nova/internal/transfer"
+	"nova/internal/commands/transfer"
 	"nova/prod/client"
 )
 

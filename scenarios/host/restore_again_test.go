@@ -10,7 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/sim/world"

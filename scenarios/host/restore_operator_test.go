@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"nova/core/restore"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 )
 

@@ -12,7 +12,7 @@ import (
 	"nova/core/admin"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/sim/world"

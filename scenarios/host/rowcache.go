@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/memstores"
 	"nova/internal/rowcache"
+	"nova/internal/testkit/memstores"
 	"nova/prod/exec"
 )
 

@@ -12,7 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/etcdmeta"
 	"nova/prod/overview"
 	"nova/prod/s2"

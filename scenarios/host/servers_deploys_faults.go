@@ -14,7 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/daemon"
 	"nova/prod/wiring"
 )

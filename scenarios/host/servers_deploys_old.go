@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"nova/core/keys"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 )
 
 // In these deploys the new server meets no fault, and the old one is late to notice it.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 )
 

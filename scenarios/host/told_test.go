@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

@@ -15,7 +15,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/restore"
-	"nova/internal/transfer"
+	"nova/internal/commands/transfer"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"time"
 
-	"nova/internal/transfer"
+	"nova/internal/commands/transfer"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

@@ -14,8 +14,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/commands/transfer"
 	"nova/internal/model"
-	"nova/internal/transfer"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"nova/core/format"
-	"nova/internal/memstores"
-	"nova/internal/tier"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/s3store"
 )

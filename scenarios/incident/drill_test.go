@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/scenarios/internal/fleet"
 	"nova/sim/record"
 	"nova/sim/replay"

@@ -13,8 +13,8 @@ import (
 
 	"nova/faults"
 	"nova/faults/mutants"
-	"nova/internal/novabin"
-	"nova/internal/poll"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/poll"
 )
 
 // bug is the number of one of bugs, from 1.

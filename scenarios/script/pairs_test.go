@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 var night = flag.Int("night", int(time.Now().UTC().Weekday()), "which seventh of the pairs TestPairsOfTheNight plays, from 0")

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // differInFormat1 are the stages whose process does something else in format 1: it takes leases, or writes

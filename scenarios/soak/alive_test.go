@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"nova/internal/novabin"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/tier"
 )
 
 func TestARestoreBesideAnOlderRelease(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/novabin"
-	"nova/internal/poll"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/poll"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"

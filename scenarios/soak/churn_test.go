@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/poll"
+	"nova/internal/testkit/poll"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

@@ -12,7 +12,7 @@ import (
 	"testing/fstest"
 	"time"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"

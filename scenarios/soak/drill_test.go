@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/novabin"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
 )

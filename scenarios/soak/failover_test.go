@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"nova/internal/novabin"
+	"nova/internal/testkit/novabin"
 	"nova/scenarios/internal/fleet"
 )
 

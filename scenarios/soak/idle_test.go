@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/novabin"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

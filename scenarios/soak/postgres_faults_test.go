@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"nova/internal/pgtest"
-	"nova/internal/tier"
+	"nova/internal/testkit/pgtest"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"

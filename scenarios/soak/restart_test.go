@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/novabin"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/tier"
 	"nova/scenarios/internal/fleet"
 )
 

@@ -16,8 +16,8 @@ import (
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
 
-	"nova/internal/novabin"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 func TestServeRestoresWithoutALostBucket(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/novabin"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"

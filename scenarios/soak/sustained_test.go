@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/scenarios/internal/fleet"
 )
 

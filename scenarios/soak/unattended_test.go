@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/certtest"
-	"nova/internal/tier"
+	"nova/internal/testkit/certtest"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/front"
 	"nova/prod/s2"

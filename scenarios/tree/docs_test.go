@@ -12,7 +12,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 var (

@@ -11,13 +11,13 @@ import (
 
 // asksForAFormat has the files that may choose a cluster's format, and why.
 var asksForAFormat = map[string]string{
-	"internal/machinetest/cluster.go": "offers the choice",
-	"scenarios/script/script.go":      "offers the choice",
-	"scenarios/script/doc.go":         "explains the choice",
-	"scenarios/script/scene_test.go":  "tests the choice",
-	"scenarios/script/sweep_test.go":  "injects faults into stars that take leases",
-	"core/serve/faults_test.go":       "crashes a star that takes leases",
-	"sim/explore/worlds.go":           "settle-open races the open under a lease",
+	"internal/testkit/machinetest/cluster.go": "offers the choice",
+	"scenarios/script/script.go":              "offers the choice",
+	"scenarios/script/doc.go":                 "explains the choice",
+	"scenarios/script/scene_test.go":          "tests the choice",
+	"scenarios/script/sweep_test.go":          "injects faults into stars that take leases",
+	"core/serve/faults_test.go":               "crashes a star that takes leases",
+	"sim/explore/worlds.go":                   "settle-open races the open under a lease",
 
 	"scenarios/golden/c19-append-after-the-tombstone-in-format-1.txt": "has a star that reads every descriptor",
 }

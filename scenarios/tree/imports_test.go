@@ -14,11 +14,14 @@ import (
 
 const module = "nova"
 
-// memstores implements interfaces of prod over sim/world. Only tests and scenarios may import it.
-const memstores = "internal/memstores"
-
-// transfer is the work of commands on top of prod, which host seeds run too.
-const transfer = "internal/transfer"
+const (
+	// testkit holds the helpers of tests. No program imports it.
+	testkit = "internal/testkit/..."
+	// memstores implements interfaces of prod over sim/world.
+	memstores = "internal/testkit/memstores"
+	// commands is the layer between prod and cmd: the work of commands that host seeds run too.
+	commands = "internal/commands/..."
+)
 
 // layer says what the packages of one folder may import of this module, and of
 // the world outside. The first layer whose folder holds a package counts.
@@ -37,32 +40,33 @@ var layers = []layer{
 	{folder: "core/format", pure: true, may: []string{"core"}, tests: []string{"core/plain"}},
 	{folder: "core/keys", pure: true, may: []string{"core"}, tests: []string{"core/plain"}},
 	{folder: "core/plan", pure: true, may: []string{"core", "core/format", "core/keys"}, tests: []string{"core/plain"}},
-	{folder: "core/protocol/...", pure: true, may: []string{"core", "core/format", "core/keys", "core/plan", "core/protocol/..."}, tests: []string{"internal/machinetest", "core/plain", "sim/world"}},
-	{folder: "core/...", pure: true, may: []string{"core/..."}, tests: []string{"internal/machinetest", "sim/world"}},
+	{folder: "core/protocol/...", pure: true, may: []string{"core", "core/format", "core/keys", "core/plan", "core/protocol/..."}, tests: []string{"internal/testkit/machinetest", "core/plain", "sim/world"}},
+	{folder: "core/...", pure: true, may: []string{"core/..."}, tests: []string{"internal/testkit/machinetest", "sim/world"}},
 	{folder: "drawing"},
 	{folder: "internal/child"},
-	{folder: "internal/certtest"},
+	{folder: "internal/testkit/certtest"},
 	{folder: "internal/datadir", may: []string{"core", "core/backup", "core/keys", "internal/rowcache", "internal/wait"}, foreign: []string{"go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
 	{folder: "internal/reload", foreign: []string{"github.com/aws"}},
 	{folder: "internal/provider/...", may: []string{"core", "internal/provider", "internal/reload"}, foreign: []string{"github.com/Azure/azure-sdk-for-go", "golang.org/x/oauth2", "golang.org/x/time"}},
 	{folder: "internal/remedy"},
 	{folder: "internal/retry", may: []string{"internal/wait"}},
 	{folder: "internal/rowcache", may: []string{"core"}, foreign: []string{"k8s.io/utils"}},
-	{folder: "internal/tier/...", may: []string{"internal/tier"}},
-	{folder: "internal/vfs/...", may: []string{"internal/vfs"}},
-	{folder: transfer, may: []string{"core/...", "internal/human", "internal/sizes", "prod/..."}, tests: []string{memstores, "internal/steptest"}, foreign: []string{"golang.org/x/sync"}},
+	{folder: "internal/testkit/tier/...", may: []string{"internal/testkit/tier"}},
+	{folder: "internal/vfs"},
+	{folder: "internal/testkit/memfs", may: []string{"internal/vfs"}},
+	{folder: commands, may: []string{"core/...", "internal/human", "internal/sizes", "prod/..."}, tests: []string{memstores, "internal/testkit/steptest"}, foreign: []string{"golang.org/x/sync"}},
 	{folder: "internal/wait"},
 	{folder: "internal/sizes"},
-	{folder: "internal/steptest", may: []string{"internal/sizes", "internal/wait"}, foreign: []string{"pgregory.net/rapid"}},
+	{folder: "internal/testkit/steptest", may: []string{"internal/sizes", "internal/wait"}, foreign: []string{"pgregory.net/rapid"}},
 	{folder: "internal/format0", may: []string{"internal/s2name"}},
-	{folder: "internal/novabin", may: []string{"internal/child"}},
-	{folder: "internal/poll"},
-	{folder: "internal/pgtest", may: []string{"internal/child"}, foreign: []string{"github.com/jackc/pgx"}},
+	{folder: "internal/testkit/novabin", may: []string{"internal/child"}},
+	{folder: "internal/testkit/poll"},
+	{folder: "internal/testkit/pgtest", may: []string{"internal/child"}, foreign: []string{"github.com/jackc/pgx"}},
 	{folder: "internal/s2name"},
 	{folder: "internal/human"},
 	{folder: "internal/linefile"},
 	{folder: "internal/loadgen"},
-	{folder: "internal/machinetest", may: []string{"core", "core/format", "core/keys", "core/law", "internal/newcluster", "sim/world"}},
+	{folder: "internal/testkit/machinetest", may: []string{"core", "core/format", "core/keys", "core/law", "internal/newcluster", "sim/world"}},
 	{folder: memstores, may: []string{"core/...", "prod/exec", "prod/s3store", "sim/checks", "sim/world"}, foreign: []string{"k8s.io/utils"}},
 	{folder: "internal/newcluster", may: []string{"core", "core/format", "core/keys"}},
 	{folder: "internal/model", pure: true},
@@ -79,8 +83,8 @@ var layers = []layer{
 	{folder: "sim/...", may: []string{"internal/human", "internal/newcluster", "core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "prod/internal/start", pure: true},
 	{folder: "prod/internal/tenant", pure: true, may: []string{"core"}},
-	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/wait", "prod/exec"}, tests: []string{"internal/pgtest"}, foreign: []string{"github.com/jackc/pgx"}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/sizes", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/steptest", "internal/vfs/memfs", "internal/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
+	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/wait", "prod/exec"}, tests: []string{"internal/testkit/pgtest"}, foreign: []string{"github.com/jackc/pgx"}},
+	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/sizes", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/testkit/steptest", "internal/testkit/memfs", "internal/testkit/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }
@@ -122,17 +126,17 @@ func judge(pkg, imported string, isTest bool) string {
 		inner, ok = ".", true
 	}
 	if ok {
-		if holds("internal/...", pkg) && holds("prod/...", inner) && pkg != memstores && pkg != transfer { // Whatever the table says.
+		if holds("internal/...", pkg) && holds("prod/...", inner) && !holds(testkit, pkg) && !holds(commands, pkg) { // Whatever the table says.
 			return fmt.Sprintf("%s serves several layers, so not even its tests may import %s", pkg, imported)
 		}
-		if inner == memstores && !isTest && !holds("scenarios/...", pkg) {
+		if holds(testkit, inner) && !isTest && !holds(testkit, pkg) && !holds("scenarios/...", pkg) {
 			return fmt.Sprintf("only the tests of %s may import %s", pkg, imported)
 		}
 		allowed := l.may
 		if isTest {
-			allowed = append(slices.Clone(allowed), append(l.tests, pkg, "internal/tier")...)
+			allowed = append(slices.Clone(allowed), append(l.tests, pkg, "internal/testkit/tier")...)
 		}
-		if inner == "internal/machinetest" && !isTest || !slices.ContainsFunc(allowed, func(f string) bool { return holds(f, inner) }) {
+		if !slices.ContainsFunc(allowed, func(f string) bool { return holds(f, inner) }) {
 			return fmt.Sprintf("%s may not import %s", pkg, imported)
 		}
 		return ""
@@ -236,8 +240,8 @@ func TestTheTableRefuses(t *testing.T) {
 		{"core/duty", "nova/sim/world", false, true},
 		{"core/duty", "nova/sim/world", true, false},
 		{"core/duty", "nova/sim", true, true},
-		{"core/duty", "nova/internal/machinetest", false, true},
-		{"core/duty", "nova/internal/machinetest", true, false},
+		{"core/duty", "nova/internal/testkit/machinetest", false, true},
+		{"core/duty", "nova/internal/testkit/machinetest", true, false},
 		{"core/duty", "pgregory.net/rapid", false, true},
 		{"core/duty", "pgregory.net/rapid", true, false},
 		{"sim", "nova/prod/exec", false, true},
@@ -262,8 +266,10 @@ func TestTheTableRefuses(t *testing.T) {
 		{"cmd/nova", "nova/sim", false, false},
 		{"internal/format0", "nova/prod/s2", false, true},
 		{"internal/datadir", "nova/prod/etcdmeta", true, true},
-		{"prod/daemon", "nova/internal/memstores", true, false},
-		{"cmd/nova", "nova/internal/memstores", false, true},
+		{"prod/daemon", "nova/internal/testkit/memstores", true, false},
+		{"cmd/nova", "nova/internal/testkit/memstores", false, true},
+		{"cmd/internal/servercmd", "nova/internal/testkit/poll", false, true},
+		{"prod/daemon", "nova/internal/commands/transfer", false, true},
 		{"elsewhere", "fmt", false, true},
 	} {
 		if why := judge(c.pkg, c.imported, c.test); (why != "") != c.refused {

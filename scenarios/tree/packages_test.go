@@ -47,7 +47,7 @@ func TestThePublicPackagesAreFixed(t *testing.T) {
 	}
 }
 
-// Linking and starting the servers costs more than these tests do on internal/memstores.
+// Linking and starting the servers costs more than these tests do on internal/testkit/memstores.
 func TestTestsAboveTheAdaptersLinkNoServer(t *testing.T) {
 	mayLink := []string{"prod/embedded", "prod/embedded/embeddedtest", "prod/etcdmeta", "prod/s3store"}
 	args := []string{"-test", "-f", `{{.ImportPath}}{{range .Deps}},{{.}}{{end}}`}
@@ -59,7 +59,7 @@ func TestTestsAboveTheAdaptersLinkNoServer(t *testing.T) {
 	for _, line := range goList(t, args...) {
 		pkg, deps, _ := strings.Cut(line, ",")
 		if strings.Contains(deps, "go.etcd.io/etcd/server/") || strings.Contains(deps, "versitygw") {
-			t.Errorf("%s links etcd's server or Versity: use internal/memstores, or scenarios/internal/realstores", pkg)
+			t.Errorf("%s links etcd's server or Versity: use internal/testkit/memstores, or scenarios/internal/realstores", pkg)
 		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 )
 

@@ -11,7 +11,7 @@ import (
 	"nova/core/law"
 	"nova/faults"
 	"nova/faults/boundaries"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/coverage"

@@ -19,7 +19,7 @@ import (
 	"nova/core/plain"
 	"nova/faults"
 	"nova/internal/newcluster"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 var flagRewrite = flag.Bool("rewrite", false, "write counts.go anew")

@@ -11,7 +11,7 @@ import (
 
 	"nova/core/keys"
 	"nova/faults"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/html"

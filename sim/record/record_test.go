@@ -8,7 +8,7 @@ import (
 
 	"nova/core"
 	"nova/faults"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"

@@ -12,7 +12,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/human"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/story"

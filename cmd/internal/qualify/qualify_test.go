@@ -17,7 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/cmd/internal/qualify"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/embedded/embeddedtest"
 	"nova/prod/s3store"
 )

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"nova/internal/novabin"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/tier"
 	oldclient "nova/prod/format0/client"
 	"nova/prod/s2"
 )

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/novabin"
-	"nova/internal/pgtest"
-	"nova/internal/poll"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/pgtest"
+	"nova/internal/testkit/poll"
 	"nova/prod/daemon"
 )
 

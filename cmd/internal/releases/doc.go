@@ -15,7 +15,7 @@
 // migrated directory. In scenarios/soak, a loaded fleet of each release from 0.2 on is rolled forward,
 // back and forward.
 //
-// For a new release, name its commit in internal/novabin and .ci/api, add it to the lists here, and run:
+// For a new release, name its commit in internal/testkit/novabin and .ci/api, add it to the lists here, and run:
 //
 //	go test ./cmd/internal/releases -run 'TestWriteFixtures/(COMMIT|interfaces)' -write-fixtures
 package releases

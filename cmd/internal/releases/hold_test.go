@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"nova/core/keys"
-	"nova/internal/novabin"
+	"nova/internal/testkit/novabin"
 	"nova/prod/daemon"
 )
 

@@ -13,7 +13,7 @@ import (
 	"nova/cmd/internal/format0/stored"
 	"nova/cmd/internal/upgrade"
 	"nova/core"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 )

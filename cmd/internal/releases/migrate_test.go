@@ -26,7 +26,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 )

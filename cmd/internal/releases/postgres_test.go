@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"testing"
 
-	"nova/internal/novabin"
-	"nova/internal/pgtest"
-	"nova/internal/tier"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/pgtest"
+	"nova/internal/testkit/tier"
 )
 
 // onPostgres ends the name of a fixture of `nova serve --postgres`. It has the database as a dump,

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"nova/internal/novabin"
+	"nova/internal/testkit/novabin"
 	oldclient "nova/prod/format0/client"
 )
 

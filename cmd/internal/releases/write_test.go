@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"nova/internal/format0"
-	"nova/internal/novabin"
-	"nova/internal/poll"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/poll"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

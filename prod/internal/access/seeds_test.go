@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/s2"
 )
 

@@ -15,7 +15,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // Servers of a cluster and of a copy of its metastore start at a few addresses, lose their rows, and forward

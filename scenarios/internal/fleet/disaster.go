@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"nova/internal/novabin"
+	"nova/internal/testkit/novabin"
 	"nova/prod/embedded"
 )
 

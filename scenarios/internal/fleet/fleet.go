@@ -19,8 +19,8 @@ import (
 
 	"nova/core"
 	"nova/core/duty"
-	"nova/internal/novabin"
-	"nova/internal/pgtest"
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/pgtest"
 	"nova/prod/embedded"
 )
 

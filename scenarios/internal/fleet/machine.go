@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"nova/internal/novabin"
+	"nova/internal/testkit/novabin"
 )
 
 // Network is a private network between the test and its machines. It needs root on Linux.

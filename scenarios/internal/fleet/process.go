@@ -8,7 +8,7 @@ import (
 	"net"
 	"net/http"
 	"nova/internal/child"
-	"nova/internal/novabin"
+	"nova/internal/testkit/novabin"
 	"os"
 	"path/filepath"
 	"slices"

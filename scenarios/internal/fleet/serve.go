@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"nova/internal/novabin"
+	"nova/internal/testkit/novabin"
 )
 
 // Server prepares a nova serve, which uses the fleet's S3 server and PostgreSQL, and not its etcd. Start starts it.

@@ -16,7 +16,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/overview"

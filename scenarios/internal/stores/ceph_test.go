@@ -9,7 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/embedded"
 	"nova/prod/s3store"
 )

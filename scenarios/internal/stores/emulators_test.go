@@ -18,7 +18,7 @@ import (
 	"nova/internal/child"
 	"nova/internal/provider/azure"
 	"nova/internal/provider/google"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 	"nova/prod/s3store"
 )
 

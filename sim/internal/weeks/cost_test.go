@@ -3,7 +3,7 @@ package weeks
 import (
 	"testing"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // A 250th of 4,000 appends a second over 20,000 streams, whose cost the manual calculates

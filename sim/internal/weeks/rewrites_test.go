@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"nova/core/serve"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 func TestRunsThatAreDeletedBesideOtherStreams(t *testing.T) {

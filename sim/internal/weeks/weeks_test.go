@@ -5,7 +5,7 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/memstores"
-	"nova/internal/steptest"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/steptest"
 )
 
 // An auditor deletes, fails and restarts, and its metastore loses requests. The log names nothing that was not

@@ -9,7 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // upgrade ends format 1, in which nothing is logged.

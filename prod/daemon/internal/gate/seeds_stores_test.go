@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"nova/core"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/exec"
 )
 

@@ -17,7 +17,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/exec"
 )
 

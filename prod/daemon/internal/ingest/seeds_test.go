@@ -14,7 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/serve"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/s2"

@@ -15,7 +15,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/exec"
 	"nova/prod/s2"

@@ -12,7 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/exec"

@@ -9,7 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 )
 
 // chunkRecords is the number of records in each chunk of a seed's stream.

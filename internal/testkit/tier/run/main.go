@@ -1,6 +1,6 @@
 // Run runs the tests of one tier, from the root of the module:
 //
-//	go run ./internal/tier/run TIER [FLAGS OF GO TEST]
+//	go run ./internal/testkit/tier/run TIER [FLAGS OF GO TEST]
 //
 // It builds only the packages that have such tests, and with -race only those that start goroutines. It
 // ends with the command that repeats each failure. If NOVA_TEST_TIMES names a file, each test's time is
@@ -18,7 +18,7 @@ import (
 	"slices"
 	"strings"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // seededDir has its computing tests run by scenarios/host/seeded, under a runtime that repeats them.
@@ -33,7 +33,7 @@ func main() {
 
 func run(args []string) error {
 	if len(args) == 0 {
-		return errors.New("give a tier, such as quick: see internal/tier")
+		return errors.New("give a tier, such as quick: see internal/testkit/tier")
 	}
 	name, flags := args[0], args[1:]
 	race := slices.Contains(flags, "-race")
@@ -93,7 +93,7 @@ func choose(tier string, race bool) (dirs, names []string, err error) {
 		}
 	}
 	if err == nil && len(dirs) == 0 {
-		err = fmt.Errorf("no test has the tier %q: see internal/tier", tier)
+		err = fmt.Errorf("no test has the tier %q: see internal/testkit/tier", tier)
 	}
 	return dirs, names, err
 }

@@ -14,7 +14,7 @@ import (
 
 	"nova/core"
 	"nova/core/restore"
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"

@@ -15,7 +15,7 @@ import (
 
 	"nova/core/keys"
 	"nova/core/restore"
-	"nova/internal/memstores"
+	"nova/internal/testkit/memstores"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"

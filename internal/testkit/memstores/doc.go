@@ -11,6 +11,6 @@
 // Stores.Serve instead of httptest.NewServer.
 //
 // Host seeds (scenarios/host) assemble the same parts with their own Faults, Observer and Endpoint.
-// Seeds of single components (internal/steptest) use the lighter Directory and Table.
+// Seeds of single components (internal/testkit/steptest) use the lighter Directory and Table.
 // Only tests and scenarios may import this package.
 package memstores

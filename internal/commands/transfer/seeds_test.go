@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/client"
 	"nova/prod/s2"
 )

@@ -14,7 +14,7 @@ var selection = regexp.MustCompile(`((?:\./\S+ )+)[^'\n]*-run '([^']+)'`)
 
 // Go passes a run whose pattern selects no test, and some of these commands run only once a release.
 func TestEveryStepSelectsATest(t *testing.T) {
-	t.Chdir("../../..")
+	t.Chdir("../../../..")
 	var tests []test
 	if err := walk(".", func(path string, file *ast.File) { tests = append(tests, testsOf(path, file)...) }); err != nil {
 		t.Fatal(err)
@@ -39,7 +39,7 @@ func TestEveryStepSelectsATest(t *testing.T) {
 
 // .ci/search finds the tests that use rapid by this rule.
 func TestRapidIsCalledByATestOrItsNamesake(t *testing.T) {
-	err := walk("../../..", func(path string, file *ast.File) {
+	err := walk("../../../..", func(path string, file *ast.File) {
 		for _, decl := range file.Decls {
 			f, ok := decl.(*ast.FuncDecl)
 			if !ok || slices.ContainsFunc(testsOf(path, file), func(x test) bool { return x.name == "T"+f.Name.Name[1:] }) {

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nova/internal/steptest"
+	"nova/internal/testkit/steptest"
 	"nova/prod/client"
 	"nova/prod/front"
 	"nova/prod/front/memory"

@@ -19,7 +19,7 @@ var byHand = []string{
 
 // A test belongs to a job if CI runs its tier, and nothing but its tier switches it on.
 func TestEveryTestBelongsToAJob(t *testing.T) {
-	t.Chdir("../../..")
+	t.Chdir("../../../..")
 	script, err := os.ReadFile(".ci/run")
 	if err != nil {
 		t.Fatal(err)

@@ -12,8 +12,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/memstores"
-	"nova/internal/steptest"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/steptest"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"

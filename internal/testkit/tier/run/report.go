@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"nova/internal/tier"
+	"nova/internal/testkit/tier"
 )
 
 // event is a line of go test -json.
