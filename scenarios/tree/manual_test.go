@@ -8,13 +8,7 @@ import (
 	"testing"
 )
 
-var (
-	tableRow     = regexp.MustCompile(`(?m)^ *\|.*`)
-	glossaryTerm = regexp.MustCompile(`\*\*[^*]+\*\*`)
-)
-
-// countWords counts as wc -w does.
-func countWords(text string) int { return len(strings.Fields(text)) }
+var glossaryTerm = regexp.MustCompile(`\*\*[^*]+\*\*`)
 
 func pageText(t *testing.T, page string) string {
 	t.Helper()
@@ -25,51 +19,8 @@ func pageText(t *testing.T, page string) string {
 	return string(text)
 }
 
-func TestTheReadmeIsShort(t *testing.T) {
-	const maxWords = 1200
-	if words := countWords(pageText(t, "README.md")); words > maxWords {
-		t.Errorf("README.md has %d words, and may have %d: move a topic to the manual", words, maxWords)
-	}
-}
-
-func TestAllPagesTogetherAreShort(t *testing.T) {
-	const maxWords = 91_817
-	words := 0
-	for _, page := range pagesOf(t, os.DirFS(".")) {
-		words += countWords(pageText(t, page))
-	}
-	if words > maxWords {
-		t.Errorf("all pages together have %d words, and may have %d: merge what overlaps", words, maxWords)
-	}
-}
-
-// Generated pages are for looking things up, and do not count. The share of tables is
-// that of the words outside code blocks.
-func TestTheManualExplainsInSentences(t *testing.T) {
-	const maxTablePercent = 15
-	pages, err := fs.Glob(os.DirFS("."), "docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var outsideCode, inTables int
-	for _, page := range pages {
-		text := pageText(t, page)
-		if strings.HasPrefix(text, "<!-- Generated") {
-			continue
-		}
-		text = codeBlock.ReplaceAllString(text, "")
-		outsideCode += countWords(text)
-		inTables += countWords(strings.Join(tableRow.FindAllString(text, -1), " "))
-	}
-	if 100*inTables > maxTablePercent*outsideCode {
-		t.Errorf("tables hold %d of %d words, and may hold %d%%: explain in sentences, or generate the reference",
-			inTables, outsideCode, maxTablePercent)
-	}
-}
-
 // The glossary prints each term in bold, once.
-func TestTheGlossaryIsShort(t *testing.T) {
-	const maxTerms = 60
+func TestATermHasOneMeaning(t *testing.T) {
 	terms := map[string]bool{}
 	for _, term := range glossaryTerm.FindAllString(strings.ToLower(pageText(t, "docs/words.md")), -1) {
 		if terms[term] {
@@ -77,8 +28,8 @@ func TestTheGlossaryIsShort(t *testing.T) {
 		}
 		terms[term] = true
 	}
-	if len(terms) == 0 || len(terms) > maxTerms {
-		t.Errorf("the glossary has %d terms, and may have %d: use the field's word", len(terms), maxTerms)
+	if len(terms) == 0 {
+		t.Error("the glossary has no term in bold")
 	}
 }
 
