@@ -33,7 +33,8 @@ type Client struct {
 	patience time.Duration
 	warn     func(string) // nil: warnings are dropped
 	undo     func(before time.Time, window time.Duration)
-	held     func(error) // nil: back-pressure is waited out only within the patience
+	held     func(error)                             // nil: back-pressure is waited out only within the patience
+	waiting  func(cause error, waited time.Duration) // see OnWait; or nil
 
 	turn    atomic.Uint64 // which star is asked, modulo their number
 	reached atomic.Bool   // one of them has answered
@@ -79,6 +80,12 @@ func Patience(d time.Duration) Option { return func(c *Client) { c.patience = d 
 // OnBackPressure makes requests wait for as long as a server answers rate_limited, whatever the
 // patience. It calls held with each such answer. Calls may be concurrent.
 func OnBackPressure(held func(answer error)) Option { return func(c *Client) { c.held = held } }
+
+// OnWait makes the patience apply also before any star has answered, as for a program that starts with its server.
+// It calls waiting before each further attempt, with the last failure and the time since the first. Calls may be concurrent.
+func OnWait(waiting func(cause error, waited time.Duration)) Option {
+	return func(c *Client) { c.waiting = waiting }
+}
 
 // New makes a client of stars: their addresses, with commas between them. The scheme http:// may
 // be left out.
@@ -288,8 +295,14 @@ func (a *attempts) again(ctx context.Context, err error) error {
 		a.unreached++
 	}
 	nobody := a.unreached == a.count && !a.c.reached.Load() && a.count >= len(a.c.stars)
+	if a.c.waiting != nil && !errors.As(err, new(*tls.CertificateVerificationError)) {
+		nobody = false
+	}
 	if !retryable(err) || nobody || !held && time.Since(a.first) > a.c.patience || ctx.Err() != nil {
 		return err
+	}
+	if a.c.waiting != nil {
+		a.c.waiting(err, time.Since(a.first))
 	}
 	a.c.turn.Add(1)
 	pause := min(10*time.Millisecond<<min(a.count, 6), 500*time.Millisecond)

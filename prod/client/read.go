@@ -23,7 +23,7 @@ func start(from s2.From, n uint64) ReadOption {
 // From begins at a sequence number, or at the first record above it that is not trimmed.
 func From(seqNum uint64) ReadOption { return start(s2.FromSeqNum, seqNum) }
 
-// Since begins at the first record of this time or later.
+// Since begins at the first record of this time or later. A read that follows waits for that record.
 func Since(t time.Time) ReadOption { return start(s2.FromTimestamp, milliseconds(t)) }
 
 // Last begins so many records before the end.
@@ -77,9 +77,13 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 	for _, o := range options {
 		o(&ask)
 	}
+	var since uint64
+	if ask.From == s2.FromTimestamp && *ask.Wait > 0 { // A server refuses a time after the last record, unless it may begin at the tail.
+		ask.Clamp, since = true, ask.Start
+	}
 	waitUntil := time.Now().Add(*ask.Wait)
 	return func(yield func([]s2.SequencedRecord, error) bool) {
-		r := &reader{s: s, ask: ask, yield: yield, waitUntil: waitUntil}
+		r := &reader{s: s, ask: ask, yield: yield, waitUntil: waitUntil, since: since}
 		for a := (attempts{c: s.c}); ; {
 			if ask.Count != nil && *r.ask.Count == 0 {
 				return
@@ -122,6 +126,8 @@ type reader struct {
 	id    string // of the stream, so that a read does not go on in a successor of the same name
 
 	waitUntil time.Time // of FollowUntil
+	since     uint64    // records with an earlier timestamp are skipped
+	skipped   bool      // some were in this session, and the server has counted them
 }
 
 func (r *reader) follows() bool { return *r.ask.Wait > 0 }
@@ -147,7 +153,7 @@ func (r *reader) session(ctx context.Context) error {
 		return err
 	}
 	defer answer.Body.Close()
-	r.id = answer.Header.Get("Nova-Stream-Id")
+	r.id, r.skipped = answer.Header.Get("Nova-Stream-Id"), false
 	for complete, gave := true, false; ; {
 		mute.Reset(silence)
 		f, err := s2.ReadFrame(answer.Body, nil)
@@ -160,6 +166,8 @@ func (r *reader) session(ctx context.Context) error {
 				return errAskAgain
 			}
 			return errors.New("the proxy has ended the session")
+		case errors.Is(err, io.EOF) && r.skipped:
+			return errAskAgain
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
@@ -184,15 +192,19 @@ func (r *reader) take(b *s2.ReadBatch) error {
 	n := len(b.Records)
 	if n == 0 {
 		if b.Tail != nil { // The read has come here without any record.
-			r.ask.From, r.ask.Start = s2.FromSeqNum, b.Tail.SeqNum
+			r.ask.From, r.ask.Start, r.ask.Clamp = s2.FromSeqNum, b.Tail.SeqNum, false
 		}
 		return nil
 	}
-	r.ask.From, r.ask.Start = s2.FromSeqNum, b.Records[n-1].SeqNum+1
-	if r.ask.Count != nil {
-		r.ask.Count = new(*r.ask.Count - min(uint64(n), *r.ask.Count))
+	r.ask.From, r.ask.Start, r.ask.Clamp = s2.FromSeqNum, b.Records[n-1].SeqNum+1, false
+	records := b.Records
+	for len(records) > 0 && records[0].Timestamp < r.since {
+		records, r.skipped = records[1:], true
 	}
-	if !r.yield(b.Records, nil) {
+	if r.ask.Count != nil {
+		r.ask.Count = new(*r.ask.Count - min(uint64(len(records)), *r.ask.Count))
+	}
+	if len(records) > 0 && !r.yield(records, nil) {
 		return errEnough
 	}
 	return nil

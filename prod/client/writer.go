@@ -167,7 +167,16 @@ func (w *Writer) run() {
 			w.fail(err)
 			return
 		}
+		if w.isEmpty() { // The time until the next record must not use up the patience.
+			a = attempts{c: w.s.c}
+		}
 	}
+}
+
+func (w *Writer) isEmpty() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.queue) == 0
 }
 
 // wait waits for a record, and reports whether there is one.
