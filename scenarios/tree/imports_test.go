@@ -61,6 +61,7 @@ var layers = []layer{
 	{folder: "internal/format0", may: []string{"internal/s2name"}},
 	{folder: "internal/testkit/novabin", may: []string{"internal/child"}},
 	{folder: "internal/testkit/poll"},
+	{folder: "internal/testkit/cmdtest", may: []string{testkit}, foreign: []string{"golang.org/x/sys"}},
 	{folder: "internal/testkit/pgtest", may: []string{"internal/child"}, foreign: []string{"github.com/jackc/pgx"}},
 	{folder: "internal/s2name"},
 	{folder: "internal/human"},

@@ -30,7 +30,7 @@ func printError(c *cobra.Command, err error) {
 // success, 2 for a usage error, the code of an Exit, and failure for any other error.
 func Execute(ctx context.Context, root *cobra.Command, failure int) int {
 	root.SilenceErrors, root.SilenceUsage = true, true
-	root.SetFlagErrorFunc(Usage)
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return Usage(c, err) })
 	tolerate(root)
 	err := root.ExecuteContext(ctx)
 	if err == nil {
@@ -69,7 +69,9 @@ func (e usageError) Error() string { return e.err.Error() }
 func (e usageError) Unwrap() error { return e.err }
 
 // Usage marks an error of a command's flags or arguments.
-func Usage(c *cobra.Command, err error) error { return usageError{c.CommandPath(), err} }
+func Usage(c interface{ CommandPath() string }, err error) error {
+	return usageError{c.CommandPath(), err}
+}
 
 // Args makes a failed check of positional arguments a usage error.
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {

@@ -38,18 +38,18 @@ func IsTerminal(stream any) bool {
 }
 
 // Asks reports whether a command asks before it goes on.
-func Asks(c *cobra.Command) bool {
+func Asks(c *Call) bool {
 	yes, noFlag := c.Flags().GetBool("yes")
 	return noFlag == nil && !yes && IsInteractive(c)
 }
 
-func IsInteractive(c *cobra.Command) bool {
+func IsInteractive(c *Call) bool {
 	return IsTerminal(c.InOrStdin()) && IsTerminal(c.ErrOrStderr())
 }
 
 // AskToDrop says at a terminal how many records a command will drop, and fails unless the user
 // agrees. It does not ask if there are none. If count fails, its number is a lower bound.
-func AskToDrop(c *cobra.Command, undo *Undoable, action string, count func(context.Context) (uint64, error)) error {
+func AskToDrop(c *Call, undo *Undoable, action string, count func(context.Context) (uint64, error)) error {
 	if !Asks(c) {
 		return nil
 	}
@@ -77,7 +77,7 @@ func AskToDrop(c *cobra.Command, undo *Undoable, action string, count func(conte
 }
 
 // AskToGoOn fails unless the user agrees.
-func AskToGoOn(c *cobra.Command) error {
+func AskToGoOn(c *Call) error {
 	c.PrintErr("Go on? [y/N] ")
 	answer := make(chan string, 1)
 	go func() {

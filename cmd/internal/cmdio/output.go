@@ -7,8 +7,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"nova/internal/human"
 )
 
@@ -36,6 +34,7 @@ func TimeCell(t *time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-func Warn(c *cobra.Command, layout string, values ...any) {
-	c.PrintErrln("nova: warning:", fmt.Sprintf(layout, values...))
+// Warn prints a warning of a command, or of a Call.
+func Warn(c interface{ ErrOrStderr() io.Writer }, layout string, values ...any) {
+	_, _ = fmt.Fprintln(c.ErrOrStderr(), "nova: warning:", fmt.Sprintf(layout, values...))
 }

@@ -40,6 +40,8 @@ type Needs struct {
 	Has     func(flag string) bool
 	Copy    bool // --data may be a copy by nova backup copy
 	Offline bool // the command itself opens a --data that no nova serve has used
+
+	NoDirectory bool // the command must not join a nova serve by its --data
 }
 
 // Settings that only a directory gives.
