@@ -75,7 +75,7 @@ type Dials struct {
 	ParkAfter    int // definite failures before a marker is parked
 	FarAhead     Ms  // a marker that is due later than this was dated by a wrong clock
 
-	// Extensions of the specification (docs/findings.md). Zero turns a threshold or a poll off, never a fix.
+	// Extensions of the specification (docs/internals/findings.md). Zero turns a threshold or a poll off, never a fix.
 	StagedBytes   int64 `json:",omitzero"` // slots that rewrites may count on finding in the fetch cache; an auditor's host sets it, and only then are markers ripened early
 	SpreadSlots   int   `json:",omitzero"` // a stream with records in this many slots is rewritten after the linger
 	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows

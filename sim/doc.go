@@ -140,10 +140,10 @@
 //
 //	world      the models of the object stores and of the metastore
 //	clients    stars, auditors, clients and operators: the scene Nova
-//	checks     the laws of a run (docs/laws.md), and the ledger of what clients were told
+//	checks     the laws of a run (docs/internals/laws.md), and the ledger of what clients were told
 //	record     a run as data: written, read and replayed
 //	coverage   what many runs have reached, and what they should have
-//	shrink, story, html   a record made short, told as a story, and shown (docs/reproduce.md)
+//	shrink, story, html   a record made short, told as a story, and shown (docs/internals/reproduce.md)
 //	explore    small worlds, of which every state is visited
 //	replay     a journal of production, replayed and continued
 //	internal/oracle     compares answers and rows with the reference model of a stream

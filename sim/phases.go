@@ -142,7 +142,7 @@ func (s *Sim) drainTime() core.Ms {
 }
 
 // runStillPhase runs for a while in which no row may be written but a clock's: a marker that always
-// stands, and is replaced when it is ripe (docs/words.md).
+// stands, and is replaced when it is ripe (docs/reference/words.md).
 func (s *Sim) runStillPhase() {
 	d := &s.Dials
 	s.Laws.SetStill(true)

@@ -18,7 +18,7 @@ func TestTheRecipesOfTheManual(t *testing.T) {
 		return strings.ReplaceAll(blocks(t, "../../docs/"+page, language), "http://127.0.0.1:7070", u.server)
 	}
 	u.eraseAUser(recipe("deleting.md", "bash"))
-	u.shipLogs(recipe("reference/http.md", "syslog-ng"))
+	u.shipLogs(recipe("api.md", "syslog-ng"))
 }
 
 func (u terminal) eraseAUser(script string) {

@@ -29,7 +29,7 @@ type Order struct {
 // with Order.Wait only if the star is not drained. Broken: something has to be restored first,
 // or there is no such star. Report is valid at any time.
 //
-// In the notation of docs/protocols.md, with G for gone/{star}:
+// In the notation of docs/internals/protocols.md, with G for gone/{star}:
 //
 // G absent: read mint/{star}/*, then star/{star} (present: not drained), then every chain record:
 // settle it (unless forced: only announce it, { head@, star/{star}∅ ; +due/settle/{now} }). All settled

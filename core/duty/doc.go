@@ -9,7 +9,7 @@
 // After Again and Broken it postpones the marker. A marker whose duty has ended Broken several times
 // is parked, for an operator.
 //
-// Comments write transactions in the notation of docs/protocols.md. M is the duty's marker.
+// Comments write transactions in the notation of docs/internals/protocols.md. M is the duty's marker.
 //
 // core.AtStep tells the host at which step a machine stands, and returns that step.
 //

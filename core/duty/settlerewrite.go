@@ -57,7 +57,7 @@ import (
 //     residue → { marker@ ; +marker{crossing=false, ready=birth+agecap}, −/+ sched }; a member that
 //     ended Again or Broken leaves the marker to the drain's backoff.
 //
-// Finally, release the lease. Section 5 of docs/protocols.md has the bounds that follow the load.
+// Finally, release the lease. Section 5 of docs/internals/protocols.md has the bounds that follow the load.
 //
 // Missing slots (decision 0025). A slot that every store of the set calls absent is missing. A member
 // leaves each row that names one, or a damaged chunk, and goes on behind it while the lease has time

@@ -34,7 +34,7 @@
 //
 // # Further clauses
 //
-// Beyond docs/laws.md, this package and sim/checks require:
+// Beyond docs/internals/laws.md, this package and sim/checks require:
 //
 //   - Of 3: an acknowledged record without a ref is in a committed slot at or above the checkpoint of
 //     an unsettled chain. No catalog entry marks a record above the watermark as dead, or any record as

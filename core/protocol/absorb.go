@@ -47,7 +47,7 @@ const absorbTries = 8
 
 // Absorb makes the records of a batch of slots visible: for every stream in them it writes
 // span rows, which say which slot holds which sequence numbers. The live star absorbs, and
-// so does settlement (docs/protocols.md, section 2).
+// so does settlement (docs/internals/protocols.md, section 2).
 //
 // Every transaction compares the chain's head as it was read: nothing is absorbed from a
 // chain that somebody else has moved on (G15). The last transaction also compares the

@@ -42,7 +42,7 @@ func (c *claim) refuse(r Reason) { c.outcome, c.reason = claimRefused, r }
 func (c *claim) isFromCreate() bool { return c.writer.Rev == c.descriptor.Rev }
 
 // claimBatch makes the star the leader of several streams in one transaction
-// (docs/protocols.md, section 2). A stream may be claimed once the chain that its writer record
+// (docs/internals/protocols.md, section 2). A stream may be claimed once the chain that its writer record
 // names is swept: all its records are absorbed then, and that chain takes no more. Whether a star is
 // registered decides only whether its chain is settled now.
 //

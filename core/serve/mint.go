@@ -15,7 +15,7 @@ const announced = 32
 
 // Mint begins a new epoch of a star. One transaction, which compares the star's
 // registration, writes the epoch's constants, head, cursors and settle marker
-// (docs/protocols.md, section 2).
+// (docs/internals/protocols.md, section 2).
 //
 // Done: Chain is the new epoch. Again: nothing definite, or Lost. An epoch that was minted
 // without an answer is an older one to the next mint: its marker stands.

@@ -24,7 +24,7 @@ func Holder(e *core.Env, star string) string { return star + "\n" + e.Process }
 // An Open always ends Done. If Reason is None, the star leads the stream. If not, Reason
 // says why not, and the lease is given back if this machine took it.
 //
-// In the notation of docs/protocols.md, on epoch E of star S:
+// In the notation of docs/internals/protocols.md, on epoch E of star S:
 //
 //  1. { lease/stream/{id}∅, notice/any∅, stream/{id}@ ; +lease/stream/{id} (leased) }.
 //  2. Read writer/{id} = W. If W names another epoch than E, settle that until it is absorbed.

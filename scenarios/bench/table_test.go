@@ -48,7 +48,7 @@ func (s samples) report(b *testing.B, ratios ...string) {
 func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
 
 // BenchmarkTable measures nova serve with its defaults, on a bucket and on a directory, and prints the table
-// of docs/figures.md. The servers take turns, and each turn has a new process and a new store.
+// of docs/reference/figures.md. The servers take turns, and each turn has a new process and a new store.
 func BenchmarkTable(b *testing.B) {
 	all := versions(b)
 	if *s2Program != "" {

@@ -81,14 +81,14 @@ func TestCases(t *testing.T) { playScripts(t, "c[0-9]*.txt") }
 // Spec ST5.
 func TestGaps(t *testing.T) { playScripts(t, "gap-*.txt") }
 
-// TestFindings plays the interleavings of docs/findings.md.
+// TestFindings plays the interleavings of docs/internals/findings.md.
 func TestFindings(t *testing.T) { playScripts(t, "finding-*.txt") }
 
 // TestEveryFindingIsKept: a finding names its tests and mutants, and they exist.
 //
 // Spec F1, F2, F3, F4, F5, F6, F7, F8, F9.
 func TestEveryFindingIsKept(t *testing.T) {
-	text, err := os.ReadFile("../../docs/findings.md")
+	text, err := os.ReadFile("../../docs/internals/findings.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ const (
 	oldRoute = "old "
 )
 
-// routeNeeds has the operations that a token must allow for each route (docs/api-reference.md).
+// routeNeeds has the operations that a token must allow for each route (docs/reference/codes.md).
 var routeNeeds = map[string]string{
 	"GET /v1/basins": "list-basins", "POST /v1/basins": "create-basin",
 	"GET /v1/basins/{basin}": "get-basin-config", "PUT /v1/basins/{basin}": "create-basin reconfigure-basin",

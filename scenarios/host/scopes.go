@@ -14,7 +14,7 @@ import (
 	"nova/prod/s2"
 )
 
-// opGroups is the table of docs/api-reference.md.
+// opGroups is the table of docs/reference/codes.md.
 var opGroups = map[string]string{
 	"account.read":  "list-basins list-access-tokens list-locations get-default-location account-metrics",
 	"account.write": "create-basin reconfigure-basin delete-basin issue-access-token revoke-access-token set-default-location",

@@ -1,3 +1,3 @@
 // Package incident tests the way from a bug in a running nova to a regression test
-// (docs/reproduce.md). It compiles nova with mutants, so make kills runs it.
+// (docs/internals/reproduce.md). It compiles nova with mutants, so make kills runs it.
 package incident

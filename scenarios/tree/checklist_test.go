@@ -143,7 +143,7 @@ func (c checklist) read(t *testing.T) {
 	}
 }
 
-// departures is the heading of the table in docs/findings.md that says where Nova differs.
+// departures is the heading of the table in docs/internals/findings.md that says where Nova differs.
 const departures = "\n## Departures\n"
 
 // departureRow has the requirements, their sentence, what Nova does, the reason, and the tests.
@@ -154,7 +154,7 @@ func (c checklist) markDepartures(findings string) (faults []string) {
 	_, section, _ := strings.Cut(findings, departures)
 	_, table, found := strings.Cut(section, "---|\n")
 	if !found {
-		return []string{"docs/findings.md has no table of departures"}
+		return []string{"docs/internals/findings.md has no table of departures"}
 	}
 	table, _, _ = strings.Cut(table, "\n\n")
 	for row := range strings.SplitSeq(table, "\n") {
@@ -191,7 +191,7 @@ func (c checklist) faults() (out []string) {
 	}
 	for id, r := range c {
 		if r.decision != "" && !r.departs {
-			out = append(out, fmt.Sprintf("requirement %s is kept in another way: add it to the departures in docs/findings.md", id))
+			out = append(out, fmt.Sprintf("requirement %s is kept in another way: add it to the departures in docs/internals/findings.md", id))
 		}
 		if !known[id] {
 			out = append(out, fmt.Sprintf("%s names requirement %s, which the families do not count: raise the count", r.tests[0], id))
@@ -207,10 +207,10 @@ func (c checklist) faults() (out []string) {
 const preamble = `# Checklist
 
 Every requirement and the tests that fail without it. ` + "`make checklist`" + ` writes this page from
-the comments of the tests. The [glossary](docs/words.md) explains the terms.
+the comments of the tests. The [glossary](docs/reference/words.md) explains the terms.
 
 A **departure** is a sentence of the specification that the product does not keep as written. Its
-tests hold a part of it, or what replaces it. [One table](docs/findings.md#departures) says what
+tests hold a part of it, or what replaces it. [One table](docs/internals/findings.md#departures) says what
 Nova does instead, and why.
 
 `
@@ -231,7 +231,7 @@ func (c checklist) page() string {
 				text += " (decision " + r.decision + ")"
 			}
 			if r.departs {
-				text = "**[Departure](docs/findings.md#departures).** " + text
+				text = "**[Departure](docs/internals/findings.md#departures).** " + text
 			}
 			fmt.Fprintf(&b, "| %s | %s | `%s` |\n", r.id, text, strings.Join(r.tests, "` `"))
 		}
@@ -243,7 +243,7 @@ func (c checklist) page() string {
 func TestEveryRequirementHasATest(t *testing.T) {
 	c := checklist{}
 	c.read(t)
-	findings, err := os.ReadFile("docs/findings.md")
+	findings, err := os.ReadFile("docs/internals/findings.md")
 	if err != nil {
 		t.Fatal(err)
 	}

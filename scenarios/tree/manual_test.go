@@ -22,7 +22,7 @@ func pageText(t *testing.T, page string) string {
 // The glossary prints each term in bold, once.
 func TestATermHasOneMeaning(t *testing.T) {
 	terms := map[string]bool{}
-	for _, term := range glossaryTerm.FindAllString(strings.ToLower(pageText(t, "docs/words.md")), -1) {
+	for _, term := range glossaryTerm.FindAllString(strings.ToLower(pageText(t, "docs/reference/words.md")), -1) {
 		if terms[term] {
 			t.Errorf("the glossary gives %s two meanings", term)
 		}
@@ -40,8 +40,9 @@ const releasedPages = `
 	alerts/NovaEtcdNotCompacted alerts/NovaFewReplicas alerts/NovaGuardObjects alerts/NovaInvariantViolated
 	alerts/NovaMarkersParked alerts/NovaNoAuditor alerts/NovaRecordsMissing alerts/NovaStoreAway api backup
 	decisions/0120-stragglers decisions/0160-damage decisions/0180-absorb-by-load decisions/0240-reclaiming
-	decisions/0280-copies-of-the-objects figures findings laws losses metastores operate protocols reproduce
-	serve servers stores testing words`
+	decisions/0280-copies-of-the-objects losses metastores operate
+	alerts/NovaBackupCopy alerts/NovaBucketUnsafe alerts/NovaRecoveryUnfinished
+	operations/install operations/kubernetes operations/proxies serve servers stores`
 
 func TestThePagesThatReleasesNameExist(t *testing.T) {
 	for name := range strings.FieldsSeq(releasedPages) {

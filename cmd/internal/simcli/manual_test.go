@@ -29,7 +29,7 @@ func isGoodExample(seed uint64) bool {
 }
 
 func TestReferenceOutputOfTheManual(t *testing.T) {
-	for _, page := range []string{"../../../README.md", "../../../docs/simulator.md"} {
+	for _, page := range []string{"../../../README.md", "../../../docs/internals/simulator.md"} {
 		text, err := os.ReadFile(page)
 		runs := shownRun.FindAllStringSubmatch(string(text), -1)
 		if err != nil || len(runs) == 0 || len(runs) != strings.Count(string(text), "```text") {

@@ -6,7 +6,7 @@
 //	go run ./sim/internal/mutation -host -mutants 60 -seeds 40 -each 10
 //
 // With -host it draws from the host, whose seeds and package tests must kill the mutants (host.go).
-// It prints a line for each mutant, and the share that was killed (docs/testing.md).
+// It prints a line for each mutant, and the share that was killed (docs/internals/testing.md).
 //
 // # Method
 //
