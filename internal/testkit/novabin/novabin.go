@@ -37,8 +37,11 @@ const Guard = "fcddb264"
 // Undo is the commit of the release that introduced the recovery of streams. It has format 3.
 const Undo = "25f18df4"
 
+// Tenants is the commit of the release that introduced limits for each tenant. It has format 3.
+const Tenants = "fd0a4c55"
+
 // Latest is the commit of the last release.
-const Latest = Undo
+const Latest = Tenants
 
 var linking sync.Mutex
 
