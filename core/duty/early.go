@@ -7,8 +7,8 @@ import (
 	"nova/core/plan"
 )
 
-// earlyRewrite bounds the span rows of a cluster: it sums the batch markers that wait for their
-// age cap, and ripens those of the chains that plan.ChooseEarly names. The settle rewrite does
+// earlyRewrite bounds the span rows and the slots of a cluster: it sums the batch markers that wait for
+// their age cap, and ripens those of the chains that plan.ChooseEarly names. The settle rewrite does
 // the rest. Ripening is always safe, so a failed effect is left to the next survey.
 //
 // The auditor that holds shard 0 surveys for all. Once the metastore is half full every auditor
@@ -28,6 +28,7 @@ type earlyRewrite struct {
 	from     string                     // where the next page of markers begins
 	chain    uint64                     // epoch of the last backlog
 	backlogs core.Results[plan.Backlog] // in the order of the markers
+	complete int                        // backlogs that need no checkpoint any more
 	chosen   []plan.Backlog             // left to ripen, from the first; immutable
 	page     []core.Row                 // markers being ripened; immutable
 	ripens   core.Group[core.Call]
@@ -42,6 +43,7 @@ const (
 	earlySumMarkers
 	earlyReadMarkers
 	earlyRipenMarkers
+	earlyReadCheckpoints
 )
 
 const (
@@ -80,6 +82,11 @@ func (d *earlyRewrite) Step(t core.Turn, e *core.Env) {
 			}); v == core.Done {
 				d.step = d.sum(t.Now, e, page)
 			}
+		case earlyReadCheckpoints:
+			if !d.readCheckpoints(t, e) {
+				return
+			}
+			d.step = d.choose(e)
 		case earlyReadMarkers:
 			var page *core.Reply
 			if page, v = d.scan(t, func() core.Op { return core.Scan(d.from, d.chosen[0].Last+"\x00", surveyPages*e.Dials.ScanPage) }); v == core.Done {
@@ -146,6 +153,31 @@ func (d *earlyRewrite) sum(now core.Ms, e *core.Env, page *core.Reply) earlyStep
 	if d.from = nextPage(page); d.from != "" {
 		return earlySumMarkers
 	}
+	return earlyReadCheckpoints
+}
+
+// readCheckpoints counts the slots after each backlog's last batch, and reports whether it has finished. A
+// chain whose head cannot be read is judged without them.
+func (d *earlyRewrite) readCheckpoints(t core.Turn, e *core.Env) bool {
+	for ; d.complete < d.backlogs.Len(); d.complete++ {
+		backlog := d.backlogs.At(d.complete)
+		if !backlog.NeedsCheckpoint(&e.Dials) {
+			continue
+		}
+		first, _ := keys.ParseDue(backlog.From)
+		head, v := read(&d.task, t, keys.ChainHead(first.Star, first.Epoch), format.DecodeChainHead)
+		if v == core.Working {
+			return false
+		}
+		if v == core.Done {
+			backlog.PinUpTo(&e.Dials, head.Val.Checkpoint)
+		}
+	}
+	return true
+}
+
+// choose ends the survey.
+func (d *earlyRewrite) choose(e *core.Env) earlyStep {
 	for i := range d.backlogs.Len() {
 		d.backlogs.At(i).Correct(d.space, d.space.InUse-d.leastSinceRound)
 	}
@@ -153,7 +185,7 @@ func (d *earlyRewrite) sum(now core.Ms, e *core.Env, page *core.Reply) earlyStep
 	if len(chosen) > 0 {
 		d.leastSinceRound = d.space.InUse
 	}
-	d.backlogs, d.chain = core.Results[plan.Backlog]{}, 0
+	d.backlogs, d.chain, d.complete = core.Results[plan.Backlog]{}, 0, 0
 	return d.ripenChains(chosen)
 }
 

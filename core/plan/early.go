@@ -20,6 +20,8 @@ const (
 	leastReach = 256
 	// StagedOverhead is what an object takes in the fetch cache beside its bytes.
 	StagedOverhead = 384
+	// leastPinned times Dials.SizeTrigger bytes of slots are not worth a round, however few streams wait.
+	leastPinned = 32
 )
 
 // SpanBudget is how many spans may wait for their age cap in the whole cluster. The budget
@@ -81,17 +83,27 @@ type Backlog struct {
 	Epoch      uint64 // of the chain
 	Staged     int64  // bytes that the slots of small chunks take in the fetch cache
 	Lingered   bool   // a batch is older than its linger
+
+	// Slots are deleted in order, so the first batch pins all later ones, even those that are rewritten.
+	old         bool   // a batch is older than the time between two rounds
+	pinned      int64  // bytes of the slots from the first batch up to end
+	end         uint64 // the slot after those that are counted
+	smallChunks int64  // of the batches, at least
 }
 
 // Add counts the chain's next batch.
 func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core.Ms) {
 	l.From, l.Last = cmp.Or(l.From, key), key
 	l.Lingered = l.Lingered || now >= Ready(d, b.Class, b.Birth, true)
+	l.old = l.old || now >= b.Birth+BetweenRounds(d)
 	var spans int64
 	for i := range b.Slots {
 		footer := b.Slots[i].Footer
 		chunks := int64(chunkCount(footer))
 		spans += chunks
+		l.PinUpTo(d, b.Slots[i].Slot)
+		l.pinned, l.end = l.pinned+footer.Off, b.Slots[i].Slot+1
+		l.smallChunks += max(chunks-footer.Off/max(SmallChunk(d), 1), 0)
 		if chunks > 1 && footer.Off < chunks*SmallChunk(d) {
 			l.Staged += footer.Off + footer.Len + StagedOverhead
 		}
@@ -107,6 +119,24 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 	l.Rows += rows
 }
 
+// NeedsCheckpoint reports whether the slots after the last batch could get the backlog chosen. The caller
+// then gives the chain's checkpoint to PinUpTo.
+func (l *Backlog) NeedsCheckpoint(d *core.Dials) bool { return l.old && !l.pinsBulk(d) }
+
+// PinUpTo counts the slots between the last batch and a later slot. No marker has their sizes any more,
+// so each counts as one chunk that is just large.
+func (l *Backlog) PinUpTo(d *core.Dials, slot uint64) {
+	if l.end > 0 && slot > l.end {
+		l.pinned, l.end = l.pinned+int64(slot-l.end)*SmallChunk(d), slot
+	}
+}
+
+// pinsBulk reports whether keeping the pinned slots costs more than a round that frees them. Each small
+// chunk may need a rewrite of its own, which costs about as much as storing Dials.SizeTrigger bytes for a day.
+func (l *Backlog) pinsBulk(d *core.Dials) bool {
+	return l.old && l.pinned >= (int64(d.Limit(leastPinned))+l.smallChunks)*d.SizeTrigger
+}
+
 // Correct takes each span for a row, if the metastore has grown by a quarter of its quota since the
 // last round of rewrites.
 func (l *Backlog) Correct(s core.Space, growth int64) {
@@ -116,7 +146,8 @@ func (l *Backlog) Correct(s core.Space, growth int64) {
 }
 
 // ChooseEarly returns the backlogs to rewrite before their age cap: the largest, until the rest
-// is within the span budget, those that would soon outgrow the fetch cache, and those of chooseForMemory.
+// is within the span budget, those that would soon outgrow the fetch cache, those that pin many bytes
+// for few small chunks, and those of chooseForMemory.
 func ChooseEarly(d *core.Dials, s core.Space, backlogs []Backlog) (chosen []Backlog) {
 	var spans int64
 	for i := range backlogs {
@@ -125,7 +156,8 @@ func ChooseEarly(d *core.Dials, s core.Space, backlogs []Backlog) (chosen []Back
 	var rest []Backlog
 	largestFirst := func(a, b Backlog) int { return cmp.Compare(b.Spans, a.Spans) }
 	for _, l := range slices.SortedStableFunc(slices.Values(backlogs), largestFirst) {
-		if spans >= SpanBudget(s) || l.Lingered && l.Staged >= d.StagedBytes/4*3 {
+		fillsCache := l.Lingered && l.Staged >= d.StagedBytes/4*3
+		if spans >= SpanBudget(s) || fillsCache || l.pinsBulk(d) {
 			chosen, spans = append(chosen, l), spans-l.Spans
 		} else {
 			rest = append(rest, l)
