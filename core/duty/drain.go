@@ -12,6 +12,8 @@ type Due struct {
 	keys.Due          // the marker's key, parsed; in a queue with schedule rows, At is that of the schedule row
 	Row      core.Row // the marker as it was read: Resolve compares it
 	Sched    core.Row // the schedule row that led to the marker, in a queue that has them
+
+	beside int // other lanes of the drain that run at this step
 }
 
 // Resolve is the transaction that resolves the marker as it was read, together with the
@@ -62,10 +64,10 @@ type Drain[M any] struct {
 	crowded  bool     // the pass has more than one page, in a queue with a marker for each stream
 	looked   core.Ms  // when the far end of the queue was last looked at
 	far      farAhead
-	shard    int    // that is being scanned
-	after    string // the last key that was taken of the shard, so that no marker is taken twice in a pass
-	page     []Due  // ripe markers; those of one lane stand side by side
-	lanes    []int  // where each lane begins in page
+	cursor   shardCursor
+	page     []Due // ripe markers; those of one lane stand side by side
+	lanes    []int // where each lane begins in page
+	ended    int   // lanes of the page
 	jobs     core.Group[job[M]]
 	found    level
 }
@@ -113,13 +115,14 @@ func (d *Drain[M]) Step(t core.Turn, e *core.Env, q keys.Queue, run Run[M]) {
 func (d *Drain[M]) SkipRest() { d.rested = 0 }
 
 // Pass scans the queue once, from its beginning to now, and runs what is ripe. It
-// reports whether the pass is over; the next call begins another.
+// reports whether the pass is over; the next call begins another. After Dials.JobDeadline, a pass
+// of the settle rewrite leaves the further markers of each chain to the next.
 func (d *Drain[M]) Pass(t core.Turn, e *core.Env, q keys.Queue, run Run[M]) bool {
 	for {
 		switch core.AtStep(&t, d.step) {
 		case drainBegin:
 			d.began, d.asked, d.wake = t.Now, t.Now, t.Now+e.Dials.PollEvery
-			d.shard, d.after, d.step = 0, "", drainReadAuditors
+			d.cursor, d.step = shardCursor{}, drainReadAuditors
 		case drainReadAuditors: // 1. The registered auditors say which shards this one holds. Without an answer, the shards stay as they were.
 			reply, answered := d.call.AwaitFunc(t, auditors)
 			if !answered {
@@ -129,7 +132,7 @@ func (d *Drain[M]) Pass(t core.Turn, e *core.Env, q keys.Queue, run Run[M]) bool
 				d.auditors, d.paused = registered(reply.Rows), isPaused(reply.Rows, q)
 			}
 			if d.paused { // The pass ends with what has begun.
-				d.shard, d.after = e.Dials.Shards, ""
+				d.cursor.end(e)
 			}
 			d.step = drainFillPage
 		case drainFillPage: // 2. Fill a page with ripe markers, from all shards that are held.
@@ -140,21 +143,29 @@ func (d *Drain[M]) Pass(t core.Turn, e *core.Env, q keys.Queue, run Run[M]) bool
 			d.step = drainRunDuties
 		case drainRunDuties: // 3. Run the duty for every marker of the page. If the queue is paused meanwhile, begin no other.
 			d.hearOfPause(t, e, q)
+			// A chain that is far behind must not keep the markers that others have got meanwhile waiting.
+			outOfTime := q == keys.Denorm && t.Now-d.began > e.Dials.JobDeadline
 			through := d.jobs.Run(t, len(d.lanes), d.width(e, q), func(i int, j *job[M], t core.Turn) bool {
-				return j.run(t, e, q, d.lane(i), run, &d.found, d.paused)
+				beside := min(len(d.lanes)-d.ended, d.width(e, q)) - 1
+				ended := j.run(t, e, q, d.lane(i), beside, run, &d.found, d.paused || (outOfTime && j.marker > 0))
+				if ended {
+					d.ended++
+				}
+				return ended
 			})
 			if !through || d.call.Sent() {
 				return false
 			}
-			d.jobs, d.page, d.lanes = core.Group[job[M]]{}, nil, nil
+			d.jobs, d.page, d.lanes, d.ended = core.Group[job[M]]{}, nil, nil, 0
 			// A pass that began by a clock far ahead would chase the markers that it postpones, and never end.
 			d.began = min(d.began, t.Now)
 			d.step = drainFillPage
-			if d.paused {
-				d.shard, d.after = e.Dials.Shards, ""
+			d.cursor.nextPage(e)
+			if d.paused || (outOfTime && d.cursor.returned) {
+				d.cursor.end(e)
 			}
-			d.crowded = d.shard < e.Dials.Shards && isPerStream(q)
-			if d.shard >= e.Dials.Shards {
+			d.crowded = d.cursor.shard < e.Dials.Shards && isPerStream(q)
+			if d.cursor.shard >= e.Dials.Shards {
 				d.rested = d.began + restAfter(d.found.ripe, e.Dials.PollEvery)
 				t.NoteOf(core.NoteBacklog, int64(d.found.ripe), q.String())
 				t.NoteOf(core.NoteOldest, int64(d.found.oldest), q.String())
@@ -182,15 +193,15 @@ func (d *Drain[M]) hearOfPause(t core.Turn, e *core.Env, q keys.Queue) {
 
 // fillPage reports whether the page is full, or no shard is left.
 func (d *Drain[M]) fillPage(t core.Turn, e *core.Env, q keys.Queue) bool {
-	for d.shard < e.Dials.Shards && len(d.page) < d.pageSize(e, q) {
-		if !holds(d.auditors, e.Process, d.shard) {
-			d.shard, d.after = d.shard+1, ""
+	for d.cursor.shard < e.Dials.Shards && len(d.page) < d.pageSize(e, q) {
+		if !holds(d.auditors, e.Process, d.cursor.shard) {
+			d.cursor.nextShard(e)
 			continue
 		}
 		reply, answered := d.call.AwaitFunc(t, func() core.Op {
-			from, end := keys.DrainRange(q, d.shard, scheduled(e, q, d.began+e.Dials.PollEvery))
-			if d.after != "" {
-				from = d.after + "\x00"
+			from, end := keys.DrainRange(q, d.cursor.shard, scheduled(e, q, d.began+e.Dials.PollEvery))
+			if d.cursor.after != "" {
+				from = d.cursor.after + "\x00"
 			}
 			if d.crowded {
 				return core.Scan(from, end, e.Dials.ScanPage)
@@ -201,7 +212,9 @@ func (d *Drain[M]) fillPage(t core.Turn, e *core.Env, q keys.Queue) bool {
 			return false
 		}
 		if reply.Outcome != core.OK || !d.take(t, e, q, reply.Rows) || !reply.More {
-			d.shard, d.after = d.shard+1, "" // Without an answer, the next pass asks again.
+			d.cursor.nextShard(e) // Without an answer, the next pass asks again.
+		} else if q == keys.Denorm {
+			d.cursor.count(e, len(reply.Rows))
 		}
 	}
 	return true
@@ -213,7 +226,7 @@ func (d *Drain[M]) take(t core.Turn, e *core.Env, q keys.Queue, rows []core.Row)
 	defer func() { d.page = page }()
 	for i := range rows {
 		row := &rows[i]
-		d.after = row.Key
+		d.cursor.after = row.Key
 		k, err := keys.ParseDue(row.Key)
 		if err != nil {
 			t.NoteOf(core.NoteForeign, 1, row.Key) // not ours to move
@@ -341,51 +354,4 @@ func (l *level) add(overdue core.Ms, a format.Attempts, e *core.Env) {
 // marker, up to a whole poll. Short polls shorten it.
 func restAfter(markers int32, poll core.Ms) core.Ms {
 	return min(core.Ms(markers)*min(1000, poll/5), poll)
-}
-
-// crowdAbreast times DrainWidth markers of a crowded pass run abreast, so that a host can join
-// their requests.
-const crowdAbreast = 16
-
-func isPerStream(q keys.Queue) bool { return q == keys.Retention || q == keys.Teardown }
-
-// IsPerStream reports whether an auditor's effect is of a duty that does a little for each of many streams.
-func IsPerStream(p core.Path) bool { return isPerStream(keys.Queue(p.Branch(0))) }
-
-func (d *Drain[M]) width(e *core.Env, q keys.Queue) int {
-	if d.crowded {
-		return e.Dials.DrainWidth * crowdAbreast
-	}
-	return width(e, q)
-}
-
-func (d *Drain[M]) pageSize(e *core.Env, q keys.Queue) int {
-	if d.crowded {
-		return e.Dials.ScanPage * crowdAbreast
-	}
-	return pageSize(e, q)
-}
-
-// reapAbreast times DrainWidth reap-checks run abreast: a reap-check spends most of its time
-// on the read of a footer, and deletes leave in requests of up to DeleteBatch.
-const reapAbreast = 8
-
-func width(e *core.Env, q keys.Queue) int {
-	switch q {
-	case keys.Teardown:
-		return e.Dials.TeardownWidth
-	case keys.Reap:
-		return e.Dials.DrainWidth * reapAbreast
-	}
-	return e.Dials.DrainWidth
-}
-
-func pageSize(e *core.Env, q keys.Queue) int {
-	switch q {
-	case keys.Teardown:
-		return e.Dials.TeardownGroup
-	case keys.Reap:
-		return max(e.Dials.DeleteBatch, e.Dials.ScanPage)
-	}
-	return e.Dials.ScanPage
 }

@@ -28,16 +28,17 @@ const (
 	jobTakeNext
 )
 
-// run reports whether the lane is through. While the queue is paused, the lane begins no marker.
-func (j *job[M]) run(t core.Turn, e *core.Env, q keys.Queue, lane []Due, duty Run[M], found *level, paused bool) bool {
+// run reports whether the lane is through. With stop, the lane begins no marker.
+func (j *job[M]) run(t core.Turn, e *core.Env, q keys.Queue, lane []Due, beside int, duty Run[M], found *level, stop bool) bool {
 	for {
 		due := lane[j.marker]
+		due.beside = beside
 		if q.Scheduled() {
 			due.Row = j.row
 		}
 		switch core.AtStep(&t, j.step) {
 		case jobReadMarker: // 1. A schedule row only leads to its marker: read the marker.
-			if paused && !j.call.Sent() {
+			if stop && !j.call.Sent() {
 				return true
 			}
 			if q.Scheduled() {

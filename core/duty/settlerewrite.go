@@ -160,7 +160,7 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.step = rewriteMoveBatch
 		case rewriteMoveBatch:
-			v := d.batch.Step(t, e, d)
+			v := d.batch.Step(t, e, d, 1+due.beside)
 			if v == core.Working {
 				return v
 			}

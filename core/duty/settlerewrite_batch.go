@@ -58,8 +58,8 @@ const (
 	batchChooseWidth
 )
 
-// Step works on the marker. The verdict is the worst of its streams.
-func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.Verdict {
+// Step works on the marker. The verdict is the worst of its streams. The process runs so many eras now.
+func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite, eras int) core.Verdict {
 	for {
 		switch core.AtStep(&t, b.step) {
 		case batchBegin:
@@ -116,11 +116,11 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite) core.V
 				if !answered {
 					return core.Working
 				}
-				b.plan.wide = needed
+				b.plan.wide = needed || plan.IsOverdue(&e.Dials, &b.marker, t.Now)
 			}
 			b.step = batchRewriteMembers
 		case batchRewriteMembers: // The slots are staged meanwhile.
-			rewritten := b.plan.rewrite(t.Branch(1), e, era, b.limits, &b.warm)
+			rewritten := b.plan.rewrite(t.Branch(1), e, era, b.sharedLimits(eras), &b.warm)
 			if staged := b.warm.Step(t.Branch(0), e); !rewritten || !staged {
 				return core.Working
 			}
@@ -146,7 +146,6 @@ func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrit
 	byLinger := b.limits.sizeTrigger > 0
 	if len(all) > 1 && d.StagedBytes > 0 {
 		b.limits.reach = b.stagedSlots(d)
-		b.limits.horizon = b.marker.Slots[0].Slot + b.limits.reach
 		b.onlySmall = !b.hasLargeChunk(d)
 	}
 	b.streams = slices.DeleteFunc(all, era.hasRewritten)
@@ -154,6 +153,17 @@ func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrit
 	if byLinger && d.SpreadSlots > 0 && b.marker.Ready == plan.SpreadReady(d, &b.marker) {
 		b.keepSpreadChecks(d)
 	}
+}
+
+// sharedLimits returns the limits while several eras share the fetch cache. They always admit the batch.
+func (b *rewriteBatch) sharedLimits(eras int) windowLimits {
+	limits := b.limits
+	if limits.reach > 0 {
+		first := b.marker.Slots[0].Slot
+		limits.reach = max(limits.reach/uint64(eras), b.marker.End()-first)
+		limits.horizon = first + limits.reach
+	}
+	return limits
 }
 
 // keepSpreadChecks leaves all streams to the age cap but those that are checked in this batch.

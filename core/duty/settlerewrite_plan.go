@@ -18,7 +18,7 @@ type memberPlan struct {
 	looks    core.Group[streamLook]
 	members  []int // indexes of streams; immutable
 	rewrites core.Group[rewriteStream]
-	wide     bool // the members are small, and the metastore needs room
+	wide     bool // the members are small, and the metastore needs room or the batch is overdue
 }
 
 // wideAbreast times Dials.MemberWidth members of a wide plan run abreast: they mostly wait for
