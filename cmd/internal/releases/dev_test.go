@@ -28,6 +28,7 @@ const (
 	release5 = novabin.Directory
 	release6 = novabin.Guard
 	release7 = novabin.Undo
+	release8 = novabin.Tenants
 )
 
 func must(t *testing.T, err error) {
