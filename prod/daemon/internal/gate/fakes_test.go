@@ -3,7 +3,6 @@ package gate
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"maps"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/testkit/memstores"
 	"nova/internal/wait"
 	"nova/prod/exec"
 )
@@ -114,7 +114,7 @@ func (e *etcd) replace(rows map[string]core.Row) {
 	e.rows = rows
 }
 
-// bucket is an object store that creates, reads, lists and deletes.
+// bucket is a memstores.Directory that can be slow or unavailable.
 type bucket struct {
 	exec.ObjectStore
 	unavailable, refusesWrites atomic.Bool
@@ -135,35 +135,19 @@ func (b *bucket) Do(ctx context.Context, op core.Op, body *exec.Body) (r core.Re
 	if b.unavailable.Load() || op.Kind == core.KCreate && b.refusesWrites.Load() {
 		return unknown, errUnavailable
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	switch text, exists := b.objects[op.Key]; {
-	case op.Kind == core.KCreate && exists:
-		return core.Reply{Outcome: core.Exists}, nil
-	case op.Kind == core.KCreate:
-		text, err := io.ReadAll(body.Open())
-		b.objects[op.Key] = string(text)
-		return r, err
-	case op.Kind == core.KReadTail && exists:
-		return core.Reply{Val: text, Size: int64(len(text))}, nil
-	case op.Kind == core.KReadTail:
-		return core.Reply{Outcome: core.Absent}, nil
-	}
-	for _, key := range slices.Sorted(maps.Keys(b.objects)) {
-		if strings.HasPrefix(key, op.Key) && key > op.End {
-			r.Items = append(r.Items, core.Item{Key: key})
-		}
-	}
-	return r, nil
+	return b.directory().Do(ctx, op, body)
 }
 
-func (b *bucket) Delete(_ context.Context, keys []string) ([]core.Reply, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, key := range keys {
-		delete(b.objects, key)
-	}
-	return make([]core.Reply, len(keys)), nil
+func (b *bucket) Delete(ctx context.Context, keys []string) ([]core.Reply, error) {
+	return b.directory().Delete(ctx, keys)
+}
+
+func (b *bucket) directory() *memstores.Directory {
+	return &memstores.Directory{Objects: b.objects, Call: func(_ context.Context, _ string, effect func() core.Reply) (core.Reply, error) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return effect(), nil
+	}}
 }
 
 func (b *bucket) put(key, text string) {

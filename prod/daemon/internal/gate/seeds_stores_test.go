@@ -127,7 +127,7 @@ func (b remoteBucket) Do(ctx context.Context, op core.Op, body *exec.Body) (core
 		if err != nil {
 			return unknown, err
 		}
-		verb, body = " write ", &exec.Body{Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader(text)) }}
+		verb, body = " write ", &exec.Body{N: body.N, Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader(text)) }}
 	}
 	reply, err := steptest.Call(ctx, b.seed.Case, "bucket "+b.name+verb+op.Key, func() core.Reply {
 		if op.Kind == core.KCreate && wallClock() > op.Until {
