@@ -10,7 +10,9 @@
 //	  init*.go, format.go        nova init, and the stored format
 //	  gate.go, roster.go         whether the process may answer, and its peers
 //	  clock.go, caches.go        what stands between a machine and the stores
-//	  credentials.go, outage.go, space.go   watches of the stores
+//	  credentials.go, outage.go, space.go, bucket_watch.go   watches of the stores
+//	  disk.go, reserve.go        the room on the disk of a server without a bucket
+//	  single_put.go              stores without multipart uploads
 //	Serving
 //	  star.go, leading.go        a star, and the streams that it leads
 //	  replicas.go, expiry.go     its replicas, and delete-on-empty
@@ -26,11 +28,12 @@
 //	Reports
 //	  metrics.go, measures.go, tally.go, notes.go, usage.go, journal.go, build.go
 //	  nodes.go, backlog.go, parked.go, left.go   processes, queues, and what slots and markers wait for
+//	  copies.go, stream_in.go    the metrics of backup copies, and the stream that a key belongs to
 //	Damage
 //	  scrub*.go, violations.go, histories.go     looking for it
 //	  suspects.go, damage.go, lost.go, dropped.go   what was found
 //	Commands of an operator
-//	  restore*.go, past.go       a restore, and the cluster at an earlier time
+//	  restore*.go, past*.go      a restore, and the cluster at an earlier time
 //	  repair.go, identity.go, reclaim.go, retire.go, decommission.go
 //
 // The core names bytes and never holds them. The mechanisms that do are in internal packages:
