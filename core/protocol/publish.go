@@ -66,7 +66,7 @@ type Publish struct {
 	parts        core.Group[partSend]
 	tags         core.Results[string] // of the parts
 	standing     format.Tail          // of the object that stands at the key
-	readBack     Checksums
+	readBack     readBack
 	sched        core.Version // the intent's schedule row
 }
 
@@ -180,7 +180,7 @@ func (p *Publish) Step(t core.Turn, e *core.Env, o *plan.Output) core.Verdict {
 				p.step = p.leave(p.verdict)
 			}
 		case publishReadBack: // Before the commit, which lets the sources go.
-			v := p.readBack.Step(t, p.Durable.Obj, p.Durable.Footer, AllRecords(), true)
+			v := p.readBack.Step(t, e, &p.Durable)
 			if v == core.Working {
 				return v
 			}
@@ -322,7 +322,7 @@ func (p *Publish) loseRace(t core.Turn) publishStep {
 func (p *Publish) finishWithOwnObject(o *plan.Output) publishStep {
 	p.Durable.Footer, p.Durable.Window, p.Durable.Size = p.layout.Footer, p.layout.Window, p.layout.Size
 	p.Durable.Rows, p.Durable.LiveFrom = len(o.Rows), p.layout.LiveFrom()
-	return p.finish(!p.sentUnchecked())
+	return p.finish(p.sentUnchecked()...)
 }
 
 // fail ends the publish for good.

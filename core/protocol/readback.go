@@ -1,34 +1,76 @@
 package protocol
 
 import (
-	"slices"
-
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
 )
 
-// sentUnchecked reports whether some bytes of the output reached the store without their checksum:
-// the store copied them, or a part holds only a piece of a chunk.
-func (p *Publish) sentUnchecked() bool {
-	return slices.ContainsFunc(p.assembly.Parts, func(part plan.Part) bool {
-		return part.Copy || slices.ContainsFunc(part.Pieces, func(piece core.Piece) bool { return piece.NoCRC })
-	})
+// sentUnchecked returns the records whose bytes reached the store without their checksum: the store
+// copied them, or a part holds only a piece of their chunk. If there are any, it adds the last chunk, which a
+// copy of the wrong length would have moved. Each range is for one request.
+func (p *Publish) sentUnchecked() (ranges []format.Records) {
+	footer, next := p.layout.Footer, 0
+	var off, rangeOff int64
+	add := func(c format.Chunk) {
+		if n := len(ranges); n > 0 && ranges[n-1].End == c.First && c.Off+c.Len-rangeOff <= checkedAtOnce {
+			ranges[n-1].End = c.End()
+			return
+		}
+		ranges, rangeOff = append(ranges, format.Records{First: c.First, End: c.End()}), c.Off
+	}
+	for _, part := range p.assembly.Parts {
+		for _, piece := range part.Pieces {
+			unchecked := part.Copy || piece.NoCRC
+			for off += piece.Size(); next < footer.Len() && footer.Chunk(next).Off < off; next++ {
+				if unchecked || (len(ranges) > 0 && next == footer.Len()-1) {
+					add(footer.Chunk(next))
+				}
+			}
+		}
+	}
+	return ranges
 }
 
-// finish ends a publish whose object stands. Its sources will be deleted after the commit, so an
-// object whose bytes this attempt has not checked is read back first.
-func (p *Publish) finish(checked bool) publishStep {
-	if checked {
+// finish ends a publish whose object stands. Its sources will be deleted after the commit, so the
+// records whose bytes this attempt has not checked are read back first.
+func (p *Publish) finish(unchecked ...format.Records) publishStep {
+	if len(unchecked) == 0 {
 		return p.leave(core.Done)
 	}
+	p.readBack = readBack{ranges: unchecked, verdict: core.Done}
 	return publishReadBack
+}
+
+// readBack checks ranges of an output, Dials.PartWidth at a time.
+type readBack struct {
+	ranges  []format.Records // immutable
+	checks  core.Group[Checksums]
+	verdict core.Verdict // the worst so far; Broken: a chunk is damaged
+}
+
+// Step returns the worst verdict of the ranges. It begins no further range once one has failed.
+func (r *readBack) Step(t core.Turn, e *core.Env, o *plan.DurableObject) core.Verdict {
+	if !r.checks.Run(t, len(r.ranges), e.Dials.PartWidth, func(i int, c *Checksums, t core.Turn) bool {
+		if r.verdict != core.Done && !c.call.Sent() {
+			return true
+		}
+		v := c.Step(t, o.Obj, o.Footer, r.ranges[i], true)
+		if c.Bad != nil {
+			v = core.Broken
+		}
+		r.verdict = max(r.verdict, v)
+		return v != core.Working
+	}) {
+		return core.Working
+	}
+	return r.verdict
 }
 
 // afterReadBack is the step after the object was read back.
 func (p *Publish) afterReadBack(v core.Verdict) publishStep {
-	if v == core.Done && p.readBack.Bad != nil {
+	if v == core.Broken {
 		return publishFindSchedule
 	}
 	return p.leave(v)

@@ -64,5 +64,5 @@ func (p *Publish) cover(t core.Turn, o *plan.Output, footer format.Footer) publi
 	}
 	p.Durable.Footer, p.Durable.Window = footer, p.standing.Window
 	p.Durable.Rows, p.Durable.LiveFrom = rows, p.layout.LiveFrom()
-	return p.finish(false)
+	return p.finish(AllRecords())
 }
