@@ -131,28 +131,31 @@ func uniteRanges(ranges []streamRange) (streams []streamRange) {
 	return streams
 }
 
+// memoryWeight is how many bytes of Dials.StagedBytes a byte of the cache's memory counts for.
+const memoryWeight = 64
+
 // stagedSlots is how many slots like those of the batch fit into Dials.StagedBytes, and at least the
 // batch. Members that went further would evict the slots that the next members need, and fetch a
-// slot for every chunk.
+// slot for every chunk. The host stages a slot with its large chunks, unless the small ones are few
+// enough to stay in memory.
 func (b *batchSlots) stagedSlots(d *core.Dials) uint64 {
-	var bytes int64
+	var bytes, small, all int64
 	for i := range b.marker.Slots {
 		bytes += b.marker.Slots[i].Footer.Len + plan.StagedOverhead
 	}
 	for c := range b.chunks {
-		if c.Len < plan.SmallChunk(d) {
-			bytes += c.Len
+		all += c.Len
+		if c.Len < plan.LargeChunk(d) {
+			small += c.Len
 		}
 	}
+	bytes += min(all, small*memoryWeight)
 	return max(b.marker.End()-b.marker.Slots[0].Slot, uint64(d.StagedBytes*int64(len(b.marker.Slots))/bytes))
 }
 
-// leastLarge is a length below which no chunk is large, whatever the size trigger.
-const leastLarge = 1024
-
 func (b *batchSlots) hasLargeChunk(d *core.Dials) bool {
 	for c := range b.chunks {
-		if c.Len >= max(plan.SmallChunk(d), leastLarge) {
+		if c.Len >= plan.LargeChunk(d) {
 			return true
 		}
 	}

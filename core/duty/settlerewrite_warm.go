@@ -25,20 +25,22 @@ type stagingSlot struct {
 	size    int64
 }
 
-// addSources adds the slots that the process will read for a new object. Chunks that follow each
-// other in a slot, and together have at least Dials.PartMin bytes, are copied inside the store. The
-// process never reads them: staging their slot would fetch it for nothing.
+// addSources adds the slots that the process will fetch whole for a new object. Chunks that follow each
+// other in a slot are read by their range if one is large, and copied inside the store if together they have
+// at least Dials.PartMin bytes. Staging their slot would fetch it for nothing.
 func (w *warmSet) addSources(e *core.Env, output *plan.Output) {
 	var added []string // ascending, as the sources are
 	w.waiting = slices.Clip(w.waiting)
 	for i := 0; i < len(output.Chunks); {
 		first, n, size := &output.Chunks[i], 1, output.Chunks[i].Chunk.Len
+		longest := size
 		for i+n < len(output.Chunks) && output.Chunks[i+n].Source == first.Source && output.Chunks[i+n].Chunk.Off == first.Chunk.Off+size {
 			size += output.Chunks[i+n].Chunk.Len
+			longest = max(longest, output.Chunks[i+n].Chunk.Len)
 			n++
 		}
 		i += n
-		if first.Source < 0 { // The chunk is dead, and is not copied.
+		if first.Source < 0 || longest >= plan.LargeChunk(&e.Dials) { // A chunk without a source is dead.
 			continue
 		}
 		if source := &output.Sources[first.Source]; size < e.Dials.PartMin || source.Replicas[0].Store != output.Home {

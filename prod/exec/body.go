@@ -13,12 +13,7 @@ import (
 	"sync"
 
 	"nova/core"
-	"nova/internal/sizes"
 )
-
-// minDirectRead is the length from which touching pieces are read with a request of
-// their own. Shorter runs are read through the cache.
-const minDirectRead = 1 << 20
 
 // bodyReader reads the pieces of a body one after the other. Each piece is checked
 // against its checksum before its last byte is handed on. So a body with a wrong piece
@@ -44,6 +39,10 @@ type bodyReader struct {
 	place      core.Obj       // of a Range piece: the object that is read
 	directRead *replicaReader // reads the pieces up to directEnd with one request, or nil
 	directEnd  int
+
+	directReads int         // so far
+	ahead       []aheadRead // of pieces behind the current one, ascending
+	nextAhead   int         // the first piece that readAhead has not passed
 }
 
 // bodyDamage has, for each place that gave wrong bytes, the indices of those pieces. Its other
@@ -111,11 +110,19 @@ func (a *bodyReader) beginPiece() {
 	}
 }
 
-// openRange finds the bytes of a Range piece: in the direct read that has begun already,
+// openRange finds the bytes of a Range piece: in a direct read that has begun already,
 // in the cache, or by a new direct read of this piece and the pieces that touch it.
 func (a *bodyReader) openRange(p *core.Piece) {
 	if a.directRead != nil && a.current < a.directEnd {
 		a.reader, a.place = a.directRead, a.directRead.places[a.directRead.current]
+		return
+	}
+	if len(a.ahead) > 0 && a.ahead[0].run.first == a.current {
+		if r, err := a.takeAhead(); err != nil {
+			a.noteFailure(err)
+		} else {
+			a.beginDirectRead(r.run, r.reader)
+		}
 		return
 	}
 	places := a.undamagedPlaces(a.current)
@@ -123,33 +130,20 @@ func (a *bodyReader) openRange(p *core.Piece) {
 		a.readErr = &sourceError{outcome: core.Damaged, place: p.From, err: fmt.Errorf("every place of %s/%s is damaged", p.From.Store, p.From.Key)}
 		return
 	}
-	end, n := a.touchingPieces()
-	// A settled object has one reader, and would only push slots out of the cache. Cached bytes must have
-	// a checksum: otherwise damage would stay in the cache, and spoil every try.
-	if !p.NoCRC && (n < sizes.Limit[int64](minDirectRead, 1<<10) && !isSettled(p.From) || a.driver.cacheHolds(places)) {
-		for _, o := range places {
-			if b, ok := a.driver.cachedRange(a.ctx, o, p.Off, p.Len); ok {
-				if a.sum = checksum(b); a.sum == p.CRC {
-					a.reader, a.place, a.sumKnown = bytes.NewReader(b), o, true
-					return
-				}
-				a.sum = 0
-				a.driver.options.Cache.forget(o) // only a fresh read may call the object damaged
-			}
-		}
-	}
-	a.directRead, a.directEnd = a.driver.readReplicas(a.ctx, places, p.Off, n), end
-	a.reader, a.place = a.directRead, places[0]
-}
-
-// cacheHolds reports whether the cache holds the object at one of its places.
-func (d *Driver) cacheHolds(places []core.Obj) bool {
+	run := a.runFrom(a.current)
 	for _, o := range places {
-		if _, ok := d.options.Cache.lookUp(o); ok {
-			return true
+		if !a.usesCache(run, o) {
+			continue
+		}
+		if b, ok := a.driver.cachedRange(a.ctx, o, p.Off, p.Len); ok {
+			if checksum(b) == p.CRC {
+				a.reader, a.place, a.sum, a.sumKnown = bytes.NewReader(b), o, p.CRC, true
+				return
+			}
+			a.driver.options.Cache.forget(o) // only a fresh read may call the object damaged
 		}
 	}
-	return false
+	a.beginDirectRead(run, a.driver.readReplicas(a.ctx, places, p.Off, run.bytes))
 }
 
 // undamagedPlaces returns the places of a Range piece whose bytes were not found damaged.
@@ -158,24 +152,6 @@ func (a *bodyReader) undamagedPlaces(piece int) []core.Obj {
 	places := slices.DeleteFunc(append([]core.Obj{p.From}, p.Also...), func(o core.Obj) bool { return slices.Contains(a.damage[o], piece) })
 	slices.SortStableFunc(places, func(x, y core.Obj) int { return len(a.damage[x]) - len(a.damage[y]) })
 	return places
-}
-
-// touchingPieces returns how far the bytes of the pieces from the current one lie one
-// after the other in the same object: the index of the first piece behind, and the
-// length of the run in bytes.
-func (a *bodyReader) touchingPieces() (end int, n int64) {
-	first := &a.pieces[a.current]
-	for end = a.current; end < len(a.pieces); end++ {
-		p := &a.pieces[end]
-		if p.Kind != core.Range || p.From != first.From || p.Off != first.Off+n || len(p.Also) != len(first.Also) {
-			break
-		}
-		if len(a.damage) > 0 && !slices.Equal(a.undamagedPlaces(end), a.undamagedPlaces(a.current)) {
-			break
-		}
-		n += p.Len
-	}
-	return end, n
 }
 
 // endPiece checks the current piece and turns to the next.
@@ -219,13 +195,17 @@ func (a *bodyReader) failure() *sourceError {
 	return a.readErr
 }
 
-// Close ends a direct read that has begun.
+// Close ends the direct reads that have begun.
 func (a *bodyReader) Close() error {
 	a.cancel()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.directRead != nil {
 		_ = a.directRead.Close()
+	}
+	for len(a.ahead) > 0 {
+		r, _ := a.takeAhead() // Nobody needs its bytes.
+		_ = r.reader.Close()
 	}
 	return nil
 }

@@ -21,6 +21,8 @@ type Cache struct {
 
 	mu         sync.Mutex
 	usedBytes  int64
+	aheadBytes int64 // of usedBytes: see reserveAhead
+	largeChunk int64 // plan.LargeChunk of the drivers
 	objects    map[core.Obj]*cachedObject
 	recency    *list.List // of *cachedObject with bytes, the least recently read first
 	large      *list.List // the same of large objects: see makeRoom
@@ -54,7 +56,7 @@ const maxTooLarge = 4096
 // 64 MiB does not fit. Footers have room of their own, of max/16 bytes.
 func NewCache(max int64) *Cache {
 	return &Cache{maxBytes: max, maxObject: min(max/4, 64<<20), objects: map[core.Obj]*cachedObject{}, recency: list.New(), large: list.New(), tooLarge: map[core.Obj]struct{}{},
-		footers: footerCache{maxBytes: max / 16, footers: map[core.Obj]*list.Element{}, recency: list.New()}}
+		largeChunk: largeBytes, footers: footerCache{maxBytes: max / 16, footers: map[core.Obj]*list.Element{}, recency: list.New()}}
 }
 
 // StageIn has the cache put the slots that it evicts into a file. It must be called before any use.
@@ -66,6 +68,25 @@ func (c *Cache) lookUp(o core.Obj) ([]byte, bool) {
 		return e.bytes, e.ok
 	}
 	return nil, false
+}
+
+// useDials has the cache tell small chunks from large ones as its driver does.
+func (c *Cache) useDials(d *core.Dials) {
+	if c != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.largeChunk = plan.LargeChunk(d)
+	}
+}
+
+// hasWhole reports whether all bytes of an object are in memory, in the staging file, or being fetched.
+func (c *Cache) hasWhole(o core.Obj) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.objects[o]; e != nil {
+		return e.kept == nil
+	}
+	return c.staging.holds(o)
 }
 
 // touch returns an object that has been fetched, and marks it as read; or nil.
@@ -160,10 +181,9 @@ func (c *Cache) reserve(o core.Obj, n int64) bool {
 		c.tooLarge[o] = struct{}{}
 		return false
 	}
-	for n += objectOverhead; c.usedBytes+n > c.maxBytes; {
-		if !c.makeRoom() {
-			return false
-		}
+	n += objectOverhead
+	if !c.makeRoomFor(n) {
+		return false
 	}
 	// Small slots are read from the file nearly as fast, and the heap stays small.
 	for c.staging != nil && c.smallBytes > c.maxBytes/4 {

@@ -14,7 +14,7 @@ import (
 // chunks are read once and the small ones one by one, over minutes. So a large slot that has to
 // leave the cache is shrunk to its small chunks and its footer.
 const (
-	// largeBytes is the size from which an object or a chunk is large: plan.SmallChunk by default.
+	// largeBytes is the size from which an object is worth shrinking.
 	largeBytes = 256 << 10
 	// staleAfter is how long an unread small object is kept in preference to large ones.
 	staleAfter = time.Minute
@@ -26,6 +26,16 @@ func isLarge(bytes int64) bool { return bytes >= sizes.Limit[int64](largeBytes, 
 type keptRange struct {
 	off   int64
 	bytes []byte
+}
+
+// makeRoomFor evicts and shrinks objects until n more bytes fit, or reports false. c.mu is held.
+func (c *Cache) makeRoomFor(n int64) bool {
+	for c.usedBytes+n > c.maxBytes {
+		if !c.makeRoom() {
+			return false
+		}
+	}
+	return true
 }
 
 // makeRoom evicts or shrinks one object, or reports false. c.mu is held.
@@ -44,7 +54,7 @@ func (c *Cache) makeRoom() bool {
 	if c.staging != nil { // What is left of all slots that the file could hold must fit into memory.
 		most = int64(len(e.bytes)) * (c.maxBytes / 4) / max(c.staging.size, c.maxBytes)
 	}
-	switch kept, size := smallChunks(e.bytes); {
+	switch kept, size := smallChunks(e.bytes, c.largeChunk); {
 	case kept == nil:
 	case size > most:
 		c.staging.add(e.key, e.bytes)
@@ -69,7 +79,7 @@ func (c *Cache) evictSmall() {
 
 // smallChunks returns the small chunks and the footer of a slot, and the memory that a copy needs. It
 // returns none if the slot has no small chunk.
-func smallChunks(slot []byte) (kept []keptRange, size int64) {
+func smallChunks(slot []byte, large int64) (kept []keptRange, size int64) {
 	n := int64(len(slot))
 	tail, err := format.ParseTail(string(slot[n-format.TrailerSize:]), n)
 	if err != nil {
@@ -81,7 +91,7 @@ func smallChunks(slot []byte) (kept []keptRange, size int64) {
 		return nil, 0
 	}
 	for i := range footer.Len() {
-		if c := footer.Chunk(i); !isLarge(c.Len) && c.Off+c.Len <= w.Off {
+		if c := footer.Chunk(i); c.Len < large && c.Off+c.Len <= w.Off {
 			kept, size = append(kept, keptRange{c.Off, slot[c.Off : c.Off+c.Len]}), size+c.Len
 		}
 	}

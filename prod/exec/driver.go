@@ -40,6 +40,7 @@ func New(o Options) (*Driver, error) {
 	if err := o.checkAndFillDefaults(); err != nil {
 		return nil, err
 	}
+	o.Cache.useDials(&o.Dials)
 	d := &Driver{options: o, queues: map[string]*Queue{}, nudge: make(chan struct{}), log: newLimitedLog(o.Log, o.Incidents)}
 	d.nudges = map[core.Branch]chan struct{}{}
 	d.ctx, d.stop = context.WithCancel(context.Background())

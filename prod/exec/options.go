@@ -35,7 +35,8 @@ type Options struct {
 	Blobs Blobs
 	Sinks Sinks
 	// Cache holds whole objects that many small pieces are read from. Without a cache
-	// every run of pieces is read with a request of its own. Drivers may share a cache.
+	// every run of pieces is read with a request of its own, and none is sent ahead. Drivers
+	// with the same dials may share a cache.
 	Cache *Cache
 	// Bytes bounds the bytes a second that pass through the process; nil is no bound.
 	Bytes *Budget
@@ -49,9 +50,9 @@ type Options struct {
 	Widths           Widths
 	// FetchWaits counts how fetches into sinks wait for a connection; nil is none.
 	FetchWaits *budget.Meter
-	// Pause is how long to wait before a scan, a read of a footer or a fetch into the cache. All background
-	// work begins with one of these, and so slows down. The branches of a machine then take turns at the
-	// scans. nil is no wait.
+	// Pause is how long to wait before a scan, a read of a footer, a fetch into the cache, or a few ranged
+	// reads of a rewrite. All background work has some of these, and so slows down. The branches of a machine
+	// then take turns at the scans. nil is no wait.
 	Pause func() time.Duration
 	// Joins selects the effects on the metastore that wait a moment to share requests: the work on many
 	// streams that no client waits for. They do not Pause. nil selects none.

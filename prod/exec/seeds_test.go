@@ -84,6 +84,7 @@ func newObjectSeed(c *steptest.Case) *objectSeed {
 		Bytes: NewBudget(steptest.Pick[float64](c, "bytes a second", 0, 100_000), 1000),
 	}
 	o.Dials.DeleteBatch, o.Dials.ManySlots = steptest.Pick(c, "deletes", 1000, 1, 2), steptest.Pick(c, "many slots", 0, 2)
+	o.Dials.SizeTrigger = 32 * steptest.Pick[int64](c, "large chunk", 1<<10, 256<<10)
 	if size := steptest.Pick[int64](c, "cache", 7000, 0, 3000, 12_000); size > 0 {
 		o.Cache = NewCache(size)
 		if file := steptest.Pick[int64](c, "staging", 0, 1000, 8000); file > 0 {

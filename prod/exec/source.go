@@ -227,14 +227,14 @@ func (d *Driver) stageSources(body []core.Piece) {
 	if c == nil || dials.ManySlots == 0 || len(body) < dials.ManySlots {
 		return
 	}
-	var last core.Obj
-	for i := range body {
-		p := &body[i]
-		if p.Kind == core.Range && p.Len < plan.SmallChunk(dials) && p.From != last && !isSettled(p.From) && c.touch(p.From) == nil {
+	runs := bodyReader{pieces: body}
+	for i := 0; i < len(body); {
+		p, run := &body[i], runs.runFrom(i)
+		if p.Kind == core.Range && run.longest < plan.LargeChunk(dials) && !isSettled(p.From) && c.touch(p.From) == nil {
 			op := core.Stage(p.From, 0)
 			d.stageObject(&op)
 		}
-		last = p.From
+		i = max(run.end, i+1)
 	}
 }
 
