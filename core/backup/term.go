@@ -29,7 +29,7 @@ func Handover(d *core.Dials) core.Ms { return min(250, d.RequestLife/32) }
 // Processes of one metastore finish each other's proposals. A store that fails is left out.
 //
 // Done: the process may stamp, unless there is a Finding. Again: no standard store or no metastore
-// has answered, the metastore was emptied, or NoSpace.
+// has answered, the metastore was emptied or rolled back, or NoSpace.
 type TakeTerm struct {
 	step   termStep
 	calls  fanout.Calls
@@ -39,6 +39,7 @@ type TakeTerm struct {
 
 	row       format.Term
 	version   core.Version // of row
+	cluster   core.Version // of the cluster's row, as read with it
 	wanted    int64        // the first term that was not proposed when the machine began
 	confirmed core.Ms      // by the last check
 	stamp     int64
@@ -89,7 +90,7 @@ func (m *TakeTerm) Step(t core.Turn, e *core.Env) core.Verdict {
 				m.stamp = reply.Row(keys.StampKey).Rev
 			}
 		case termReadRowAgain:
-			v = m.checkNotEmptied(t)
+			v = m.checkTermKept(t)
 		case termBeginLog:
 			key := keys.TermLog(e.Generation, m.stamp, keys.LogTermOf(m.row.Current))
 			v = m.write(t, e, standardOf(e, m.stores), key, format.EncodeRows(nil), expiry(&e.Dials, m.confirmed, t.Now))
@@ -107,11 +108,16 @@ func (m *TakeTerm) Step(t core.Turn, e *core.Env) core.Verdict {
 }
 
 func (m *TakeTerm) readRow(t core.Turn, e *core.Env) (termStep, core.Verdict) {
-	reply, v := m.calls.One(t, func() core.Op { return core.Get(keys.TermKey) })
+	read := [...]string{keys.TermKey, keys.ClusterKey}
+	rows, v := m.calls.All(t, len(read), func(i int) core.Op { return core.Get(read[i]) })
 	if v != core.Done {
 		return 0, v
 	}
-	m.row, m.version = termOf(reply.Val), reply.Row(keys.TermKey).Version
+	m.row, m.version = termOf(rows[0].Val), rows[0].Row(keys.TermKey).Version
+	m.cluster = rows[1].Row(keys.ClusterKey).Version
+	if m.cluster.Rev == 0 { // Before a generation's first term, only this shows that the metastore was emptied.
+		return 0, core.Again
+	}
 	if m.wanted == 0 {
 		m.wanted = m.row.Proposed + 1
 		m.stores = slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.Stores.ByClass[:]...))))
@@ -125,12 +131,9 @@ func (m *TakeTerm) readRow(t core.Turn, e *core.Env) (termStep, core.Verdict) {
 	return termCheckStores, v
 }
 
-// checkNotEmptied tells a metastore that has never stamped from one that was just emptied. A term that begins
-// at stamp 0 voids the whole log of the earlier terms, which a restore of the latter needs.
-func (m *TakeTerm) checkNotEmptied(t core.Turn) core.Verdict {
-	if m.stamp != 0 || m.row.Current == 1 {
-		return core.Done
-	}
+// checkTermKept requires that the stamp was read from a metastore that has the term. One that was emptied or
+// rolled back has an earlier stamp, and a term that begins there voids log objects that its restore needs.
+func (m *TakeTerm) checkTermKept(t core.Turn) core.Verdict {
 	reply, v := m.calls.One(t, func() core.Op { return core.Get(keys.TermKey) })
 	if v == core.Done && termOf(reply.Val).Current < m.row.Current {
 		return core.Again
@@ -148,7 +151,7 @@ func (m *TakeTerm) writeRow(t core.Turn, e *core.Env) core.Verdict {
 		} else {
 			row.Current = row.Proposed
 		}
-		return core.Txn(core.If(m.version), core.Put(keys.TermKey, row.Encode()))
+		return core.Txn(core.If(m.version), core.If(m.cluster), core.Put(keys.TermKey, row.Encode()))
 	})
 	if v == core.Working {
 		return v

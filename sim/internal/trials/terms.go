@@ -32,18 +32,44 @@ func (t *trial) terms() {
 		t.put(keys.TermKey, row.Encode())
 	}
 	if t.oneIn(4) {
-		w.emptyDuringTerm()
+		pick(t, []func(){w.loseDuringTerm, w.loseDuringTerm, w.emptyDuringFirstTerm})()
 		return
 	}
 	w.aside = t.world.Clone().Meta
 	w.race(pick(t, []func() bool{w.take, w.logChange}))
 }
 
-// emptyDuringTerm empties the metastore soon after one of the writes of a process that takes a term. A restore then
-// needs all of the log.
-func (w *twins) emptyDuringTerm() {
+// loseDuringTerm empties the metastore, or rolls it back, soon after one of the writes of a process that takes a
+// term. A restore then needs all of the log.
+func (w *twins) loseDuringTerm() {
+	mishap := "emptied"
+	if w.oneIn(2) {
+		mishap, w.aside = "rolled back", w.world.Clone().Meta
+	}
 	w.logChange()
-	needed, writes, skipped := w.validLog(), 1+w.random.IntN(3), w.random.IntN(3)
+	needed := w.validLog()
+	w.takeUntil(mishap, 1+w.random.IntN(2))
+	valid := w.validLog()
+	for _, key := range needed {
+		if !slices.Contains(valid, key) {
+			w.wrong("a term of a metastore that was " + mishap + " has made a restore ignore " + key)
+		}
+	}
+}
+
+// emptyDuringFirstTerm empties a metastore that has no term yet. It must stay empty, or a restore would refuse it.
+func (w *twins) emptyDuringFirstTerm() {
+	w.env.Generation++
+	w.apply(core.Txn(core.Del(keys.TermKey)))
+	w.takeUntil("emptied", 0)
+	if _, proposed := w.aside.Lookup(keys.TermKey); proposed {
+		w.wrong("a term is proposed in an emptied metastore")
+	}
+}
+
+// takeUntil takes a term. From one of the reads that follow some writes on, the other metastore answers.
+func (w *twins) takeUntil(mishap string, writes int) {
+	skipped := w.random.IntN(4)
 	w.before = func(op *core.Op) {
 		if op.Kind == core.KTxn {
 			writes--
@@ -52,19 +78,14 @@ func (w *twins) emptyDuringTerm() {
 			return
 		}
 		if skipped--; skipped == -1 {
-			w.note("the metastore is emptied")
+			w.note("the metastore is " + mishap)
 			w.swap()
 		}
 	}
 	w.take()
-	if w.before = nil; skipped < 0 {
+	w.before = nil
+	if skipped < 0 {
 		w.swap()
-	}
-	valid := w.validLog()
-	for _, key := range needed {
-		if !slices.Contains(valid, key) {
-			w.wrong("a term of an emptied metastore has made a restore ignore " + key)
-		}
 	}
 }
 
