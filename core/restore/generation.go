@@ -2,6 +2,7 @@ package restore
 
 import (
 	"fmt"
+	"slices"
 
 	"nova/core"
 	"nova/core/backup"
@@ -14,7 +15,7 @@ import (
 func (r *Restore) chooseGeneration(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
 	highest, v := r.newestGeneration(t, o.all(e), max(r.taken, r.Report.Backup.Generation))
 	if v == core.Done {
-		r.taken, r.Report.Generation, r.resume = highest, highest+1, restoreBeginGeneration
+		r.taken, r.chosen, r.resume = highest, highest+1, restoreBeginGeneration
 		r.begun++
 	}
 	return restoreRenewClaim, v
@@ -43,15 +44,23 @@ const listPage = 1000
 func (r *Restore) beginGeneration(t core.Turn, e *core.Env, o *Order) core.Verdict {
 	stores := o.all(e)
 	replies, v := r.calls.All(t, len(stores), func(i int) core.Op {
-		return core.Create(core.Obj{Store: stores[i], Key: keys.GenerationObject(r.Report.Generation)}, core.LiteralBody(r.claim.attempt), e.Dials.NotAfter(t.Now))
+		return core.Create(core.Obj{Store: stores[i], Key: keys.GenerationObject(r.chosen)}, core.LiteralBody(r.claim.attempt), e.Dials.NotAfter(t.Now))
 	})
+	if v == core.Working {
+		r.Report.Generation = r.chosen // An interrupt does not take the requests back.
+		return v
+	}
+	if slices.ContainsFunc(replies, func(reply core.Reply) bool { return reply.Outcome == core.OK || reply.Outcome == core.Unknown }) {
+		r.written = r.chosen
+	}
+	r.Report.Generation = r.written
 	for i := range replies {
 		switch outcome := replies[i].Outcome; {
 		case outcome == core.OK:
 		case r.begun >= generationTries:
 			return r.Report.refuse(fmt.Sprintf("store %s takes no writes: repair it or name it as lost, and run the restore again", stores[i]))
 		case outcome != core.Unknown && r.begun > 1: // A delete marker can block a key that no listing shows.
-			r.taken = r.Report.Generation
+			r.taken = r.chosen
 		}
 	}
 	if v == core.Done {
@@ -69,8 +78,8 @@ const generationTries = 8
 // have found the chains of that one's servers. It also follows any refusal, since what those servers write and
 // delete looks like a loss.
 func (r *Restore) checkGeneration(t core.Turn, e *core.Env, o *Order) core.Verdict {
-	switch newest, v := r.newestGeneration(t, o.standard(e), r.Report.Generation); {
-	case newest > r.Report.Generation:
+	switch newest, v := r.newestGeneration(t, o.standard(e), r.chosen); {
+	case newest > r.chosen:
 		r.Report.Losses, r.Report.MoreLosses, r.Report.Damaged = nil, 0, nil
 		return r.Report.refuse(TakenOver)
 	case r.Report.Why == "", v == core.Working, v == core.Again && len(r.Report.Losses) > 0:

@@ -92,6 +92,9 @@ func TestAStalledRestoreLeavesItsSuccessorsClusterRunning(t *testing.T) {
 				if why := stalled.Report.Why; *v != core.Broken || why != TakenOver && why != InUse {
 					t.Errorf("stalled at operation %d, the restore ends %s: %q", at, *v, why)
 				}
+				if got := stalled.Report.Generation; lostCreates == 0 && got >= successor.Generation {
+					t.Errorf("stalled at operation %d, the restore reports generation %d, which it has not begun", at, got)
+				}
 				if later := c.Objects(keys.GenerationObject(successor.Generation + 1)); len(later) > 0 {
 					t.Errorf("stalled at operation %d, the restore ends its successor's cluster with %v", at, later)
 				}
