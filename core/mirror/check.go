@@ -70,9 +70,6 @@ func Rebuild(target, generations []core.Item) (s State) {
 		if Copied(item.Key) {
 			s.Objects = append(s.Objects, hash(item))
 		}
-		if run, ok := strings.CutPrefix(item.Key, RunsPrefix); ok && !IsForeign(item.Key) {
-			s.Pending = Run(run)
-		}
 		if isOfServer(item.Key) && slices.ContainsFunc(generations, func(reached core.Item) bool {
 			return isOfServer(reached.Key) && isTerm(reached.Key) == isTerm(item.Key) && reached.Key >= item.Key
 		}) {
@@ -80,6 +77,7 @@ func Rebuild(target, generations []core.Item) (s State) {
 		}
 	}
 	slices.Sort(s.Objects)
+	s.Pending = lastRun(target)
 	return s
 }
 

@@ -16,6 +16,8 @@ type Recent struct {
 	logEnd string
 	slots  map[uint64]slotRange // by epoch
 	chains []chain              // that the backup has, or the log begins
+
+	pipelines map[uint64]uint64 // by epoch
 }
 
 type chain struct {
@@ -27,7 +29,7 @@ type slotRange struct{ from, end uint64 }
 
 // NewRecent takes the backup that Select has chosen.
 func NewRecent(b keys.Backup) *Recent {
-	return &Recent{logEnd: keys.LogEnd(b.Generation, b.Rev), slots: map[uint64]slotRange{}}
+	return &Recent{logEnd: keys.LogEnd(b.Generation, b.Rev), slots: map[uint64]slotRange{}, pipelines: map[uint64]uint64{}}
 }
 
 // Log returns those of the chosen objects that are the log after the backup.
@@ -40,6 +42,9 @@ func (r *Recent) Log(chosen []core.Item) []core.Item {
 // Take takes a row of the backup.
 func (r *Recent) Take(row core.Row) {
 	star, epoch, part, _ := keys.ParseChain(row.Key) // Any other key has no part.
+	if part == keys.PartConst {
+		r.takeConstants(epoch, row.Val)
+	}
 	if head, err := format.DecodeChainHead(row.Val); part == keys.PartHead && err == nil {
 		r.slots[epoch] = slotRange{head.Checkpoint, endOf(head)}
 		r.chains = append(r.chains, chain{star, epoch})
@@ -58,7 +63,14 @@ func (r *Recent) TakeChange(row core.Row) {
 		r.slots[epoch] = slotRange{slots.from, head.Cut}
 	} else if part == keys.PartConst && !change.Deleted && !known {
 		r.slots[epoch] = slotRange{0, math.MaxUint64}
+		r.takeConstants(epoch, change.Val)
 		r.chains = append(r.chains, chain{star, epoch})
+	}
+}
+
+func (r *Recent) takeConstants(epoch uint64, val string) {
+	if constants, err := format.DecodeChainConst(val); err == nil {
+		r.pipelines[epoch] = uint64(constants.Pipeline)
 	}
 }
 
@@ -107,4 +119,16 @@ func (r *Recent) Missing(chosen []core.Item) (lost, gaps []string) {
 		}
 	}
 	return lost, gaps
+}
+
+// WasCommitted reports whether a slot lies at least a pipeline beyond one of the gaps that Missing has returned.
+// A crash leaves no such gap. At any other, the server and a restore cut the chain.
+func (r *Recent) WasCommitted(gap string, chosen []core.Item) bool {
+	star, epoch, missing, _ := keys.ParseSlot(gap) // Missing has made the key.
+	from, _ := find(chosen, keys.Slot(star, epoch, missing+r.pipelines[epoch]))
+	end, _ := find(chosen, keys.PrefixEnd(folder(gap)))
+	return slices.ContainsFunc(chosen[from:end], func(item core.Item) bool {
+		_, _, slot, _ := keys.ParseSlot(item.Key) // Select leaves out other keys.
+		return item.Size != int64(len(format.EncodeFence(star, epoch, slot)))
+	})
 }

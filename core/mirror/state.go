@@ -10,11 +10,14 @@
 //   - target, in the target, is empty, and follows its first state. A copy that has lost its state would
 //     otherwise look like a server's own store.
 //   - run/ID, in the source, is empty. It is written after the run has listed the source, so a source that
-//     has it descends from what the run has listed.
+//     has it descends from what the run has listed. It is also the first object that the run adds to the target.
 //   - done/ID, in the source, says for a status where a run has left a whole copy.
 //   - taken, in the target, says that it is a server's store now, and no copy any more.
 //
 // A source keeps two objects for each target that it was ever copied to, and up to two more while a run is unfinished.
+//
+// Invariant: the source has the target's last mark, by Run.Rank, which is all that Rebuild can go by. An unfinished
+// run may write its mark at any later time. So the source gives a mark up only once the target has a later one.
 package mirror
 
 import (
@@ -42,19 +45,6 @@ const (
 	MovesPrefix  = keys.OwnPrefix + "moved/" // of a bucket that a server has moved to
 )
 
-// Run names one attempt to copy. Runs sort by the time at which they began.
-type Run string
-
-// NewRun names an attempt that begins now.
-func NewRun(now core.Ms, nonce string) Run { return Run(fmt.Sprintf("%016x-%s", uint64(now), nonce)) }
-
-// Began is the time before which the run's copy has everything that was acknowledged.
-func (r Run) Began() core.Ms {
-	digits, _, _ := strings.Cut(string(r), "-")
-	began, _ := strconv.ParseInt(digits, 16, 64) // 0 for a name that Nova has not made
-	return core.Ms(began)
-}
-
 // State is what a target knows of the copy in it.
 type State struct {
 	Whole   Run      // whose copy can be restored; "": none has finished
@@ -65,8 +55,7 @@ type State struct {
 	Closed  bool     // a server is about to take the target, and no run may go on
 	Writer  string   // a nonce, by which a process recognises its own state
 
-	// Overtaken is the unfinished run before Pending, or "". It may still write its mark to the target. The source
-	// keeps that mark too, or Admit would refuse the result of Rebuild.
+	// Overtaken is the unfinished run before Pending, or "". The source keeps its mark too.
 	Overtaken Run `json:",omitempty"`
 }
 
@@ -135,10 +124,6 @@ func (s *State) Admit(target, runs []core.Item) error {
 	return nil
 }
 
-func hasRun(runs []core.Item, r Run) bool {
-	return slices.ContainsFunc(runs, func(item core.Item) bool { return item.Key == RunsPrefix+string(r) })
-}
-
 func hash(item core.Item) uint64 {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64([]byte(item.Key), uint64(item.Size)))
 	return binary.BigEndian.Uint64(sum[:])
@@ -172,6 +157,21 @@ type Plan struct {
 	After   State       // is written once all have arrived
 	Remove  []string    // from the target, after that
 	Bytes   int64       // of the new copy
+
+	// Resumes is the unfinished run from which the source descends, or "". Its mark must be in the target
+	// before the source gives up that of State.Overtaken.
+	Resumes Run
+}
+
+// Removals returns the keys that the plan takes from the target for good, and that the source has had.
+func (p *Plan) Removals() []string {
+	if p.Resumes == "" {
+		return p.Remove
+	}
+	return slices.DeleteFunc(slices.Concat(p.Remove, p.Discard), func(key string) bool {
+		_, isReplaced := find(p.Add, key)
+		return isReplaced
+	})
 }
 
 // lateServers bounds the entries of State.Servers whose objects are neither in the target nor wanted.
@@ -190,6 +190,9 @@ func (s *State) Plan(run Run, target, runs, chosen []core.Item) Plan {
 	wanted = sorted(append(wanted, core.Item{Key: RunsPrefix + string(run)}))
 	// A source that has gone back behind an unfinished run gives the same keys to other objects.
 	trusted := s.Pending == "" || hasRun(runs, s.Pending)
+	if trusted {
+		p.Resumes = s.Pending
+	}
 	present := make([]bool, len(wanted))
 	for _, item := range target {
 		switch i, isWanted := find(wanted, item.Key); {
@@ -199,12 +202,17 @@ func (s *State) Plan(run Run, target, runs, chosen []core.Item) Plan {
 			wanted[i], present[i] = item, true // If the sizes differ, the source's object was damaged since.
 		case s.has(item):
 			p.Remove = append(p.Remove, item.Key)
+		case p.Resumes != "" && (item.Key == s.Pending.Mark() || item.Key == s.Overtaken.Mark()): // One may be the last mark.
+			p.Remove = append(p.Remove, item.Key)
 		default:
 			p.Discard = append(p.Discard, item.Key)
 		}
 		if isOfServer(item.Key) {
 			p.Before.Servers = append(p.Before.Servers, item.Key)
 		}
+	}
+	if p.Resumes != "" && s.Overtaken != "" && !hasRun(target, p.Resumes) { // This run writes it.
+		p.Remove = append(p.Remove, p.Resumes.Mark())
 	}
 	for i, item := range wanted {
 		p.After.Objects, p.Bytes = append(p.After.Objects, hash(item)), p.Bytes+item.Size

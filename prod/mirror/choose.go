@@ -53,18 +53,6 @@ func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror
 	return chosen, recent, nil
 }
 
-// removals returns the keys that a plan takes from the copy for good. An unfinished first copy counts as one.
-func removals(plan *mirror.Plan) []string {
-	if plan.Before.Whole != "" {
-		return plan.Remove
-	}
-	replaced := keysUnder(plan.Add, "")
-	return slices.DeleteFunc(slices.Concat(plan.Remove, plan.Discard), func(key string) bool {
-		_, found := slices.BinarySearch(replaced, key)
-		return found
-	})
-}
-
 // checkRemovals refuses to remove from a copy what the source should still have.
 func (c *copier) checkRemovals(ctx context.Context, removals []string, chosen []core.Item, recent *mirror.Recent) error {
 	for _, item := range recent.Log(chosen) {

@@ -37,6 +37,8 @@ type Options struct {
 	Flags      string // lead another command to the source, such as "--data data"; may be empty
 	Limits     Limits
 	Log        *slog.Logger
+
+	clockAhead core.Ms // only tests set it
 }
 
 // Result is what Run has done.
@@ -67,6 +69,7 @@ type copier struct {
 	hasEarlier bool                  // the target has a copy to keep, or a part of one
 	incomplete error                 // with which the run ends, once it has copied the rest
 	gaps       []string              // the slots that have not appeared
+	isStopped  func() bool           // see Source.IsStopped
 	isSpare    func(key string) bool // see mirror.Losses.IsSpare
 	spared     sync.Map              // the keys of such objects that are damaged
 
@@ -86,6 +89,7 @@ type copier struct {
 func newCopier(from *s3store.Store, place string, o Options) *copier {
 	c := &copier{Options: o, from: patient(from, o.Limits, o.Log), place: place, progress: rate.Sometimes{Interval: 10 * time.Second}}
 	c.progress.Do(func() {})
+	c.isStopped = func() bool { return false }
 	return c
 }
 
@@ -150,7 +154,7 @@ func (c *copier) run(ctx context.Context) error {
 	}
 	c.hasEarlier = len(t.state.Objects) > 0 || slices.ContainsFunc(present, func(item core.Item) bool { return mirror.Copied(item.Key) })
 	c.incomplete = nil
-	run := mirror.NewRun(now(), s3store.NewID())
+	run := mirror.NextRun(now()+c.clockAhead, s3store.NewID(), runs)
 	chosen, recent, err := c.choose(ctx)
 	if err != nil {
 		return err
@@ -159,7 +163,7 @@ func (c *copier) run(ctx context.Context) error {
 		return err
 	}
 	earlier, plan := t.state, t.state.Plan(run, present, runs, chosen)
-	if err := c.checkRemovals(ctx, removals(&plan), chosen, recent); err != nil {
+	if err := c.checkRemovals(ctx, plan.Removals(), chosen, recent); err != nil {
 		return err
 	}
 	if err := c.checkSlots(ctx, chosen, recent); err != nil {
@@ -185,14 +189,17 @@ func (c *copier) run(ctx context.Context) error {
 
 // transfer performs a plan, until the new copy is whole.
 func (c *copier) transfer(ctx context.Context, t *target, plan *mirror.Plan) error {
-	interrupted := t.state.Overtaken
 	if c.rebuilt { // That run may be another target's.
 		plan.Before.Overtaken = ""
 	}
 	if err := t.discard(ctx, plan.Discard); err != nil {
 		return err
 	}
-	if _, err := c.from.create(ctx, mirror.RunsPrefix+string(plan.Before.Pending), ""); isFull(err) {
+	if err := c.forgetOvertaken(ctx, t, plan.Resumes); err != nil {
+		return err
+	}
+	mark := core.Item{Key: plan.Before.Pending.Mark()}
+	if _, err := c.from.create(ctx, mark.Key, ""); isFull(err) {
 		return fmt.Errorf("nothing is copied, because the source is full, and each run leaves a small record there: make room in %s (%s)", c.from.Place(), err.Error())
 	} else if err != nil {
 		return err
@@ -204,15 +211,13 @@ func (c *copier) transfer(ctx context.Context, t *target, plan *mirror.Plan) err
 		return err
 	}
 	t.abortUploads(ctx)
-	if err := c.forget(ctx, interrupted); err != nil {
-		return err
-	}
 	if !mirror.Has(t.signs, mirror.TargetKey) {
 		if _, err := t.create(ctx, mirror.TargetKey, ""); err != nil {
 			return err
 		}
 	}
-	for _, items := range [][]core.Item{plan.Add, plan.Last} {
+	others := slices.DeleteFunc(slices.Clone(plan.Add), func(item core.Item) bool { return item == mark })
+	for _, items := range [][]core.Item{{mark}, others, plan.Last} {
 		if err := c.add(ctx, t, items); err != nil {
 			return err
 		}
@@ -222,6 +227,17 @@ func (c *copier) transfer(ctx context.Context, t *target, plan *mirror.Plan) err
 	}
 	plan.After.Damaged = c.damaged
 	return t.advance(ctx, plan.After)
+}
+
+// forgetOvertaken deletes the mark of the run that the next state no longer names. The mark may still reach the
+// target, so that first gets the one of the run's successor.
+func (c *copier) forgetOvertaken(ctx context.Context, t *target, successor mirror.Run) error {
+	if t.state.Overtaken != "" && successor != "" {
+		if _, err := t.create(ctx, successor.Mark(), ""); err != nil {
+			return err
+		}
+	}
+	return c.forget(ctx, t.state.Overtaken)
 }
 
 // add copies objects. It goes on behind one that is gone, so that the next run has less to do.
@@ -255,9 +271,6 @@ func (c *copier) addOne(ctx context.Context, t *target, item core.Item) error {
 	}
 	if err := c.unlessAccepted(damage); err != nil {
 		return err
-	}
-	if object.isCutShort() { // The next listing has its new size.
-		return errGone
 	}
 	if err := t.put(ctx, &object); err != nil {
 		return err

@@ -73,10 +73,12 @@ func (c *copier) checkSlots(ctx context.Context, chosen []core.Item, recent *mir
 				c.gaps = append(c.gaps, gap)
 				return errChanged
 			}
+		case !recent.WasCommitted(gap, chosen) && c.isStopped(): // A star that runs would have written the slot by now.
+			c.Log.Warn("no server runs, and its last slots have a gap, as is normal after a crash: a restore ends before it", "missing", gap)
 		case c.AcceptLoss:
 			return c.lacks(gap)
 		default: // An earlier copy lacks it too, or checkRemovals would have refused.
-			c.failAtEnd(gap + ", and has later slots (after a crash that is no loss: start the server, and copy again)")
+			c.failAtEnd(gap + ", and has later slots (if a server has just crashed, that may be no loss: copy again in a minute)")
 		}
 	}
 	return nil

@@ -33,10 +33,13 @@ type object struct {
 
 var partSeed = maphash.MakeSeed()
 
-// load reads an object. It returns one whose checksums are wrong together with errDamaged.
+// load reads an object. It returns one whose checksums are wrong together with errDamaged, and never a part of one.
 func (s store) load(ctx context.Context, item core.Item) (o object, err error) {
 	if item.Size <= s.partBytes() || strings.HasPrefix(item.Key, keys.OwnPrefix) {
 		text, err := s.read(ctx, item.Key, 0, item.Size, func(text string) bool { return mirror.Intact(item.Key, text) })
+		if errors.Is(err, errDamaged) && int64(len(text)) < item.Size {
+			err = s.cutShort(item)
+		}
 		return object{Item: item, from: s, text: text}, err
 	}
 	for range core.DamagedReads {
@@ -59,7 +62,9 @@ func (s store) loadParts(ctx context.Context, item core.Item) (object, error) {
 	for off := int64(0); off < item.Size; off += s.partBytes() {
 		n := min(s.partBytes(), item.Size-off)
 		text, err := s.read(ctx, item.Key, off, n, func(text string) bool { return int64(len(text)) == n })
-		if err != nil {
+		if errors.Is(err, errDamaged) {
+			return o, s.cutShort(item)
+		} else if err != nil {
 			return o, err
 		}
 		if from := max(off, tailOff); from < off+n && !strings.HasPrefix(tail[from-tailOff:], text[from-off:]) {
@@ -97,9 +102,9 @@ func (s store) readChunks(ctx context.Context, item core.Item) (chunks []format.
 	return slices.DeleteFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return c.Len == 0 }), checked, nil
 }
 
-// isCutShort reports whether a large object has ended before its listed size.
-func (o *object) isCutShort() bool {
-	return o.parts != nil && int64(len(o.parts))*o.from.partBytes() < o.Size
+// cutShort is the error for an object that has ended before its listed size. The next listing has its new size.
+func (s store) cutShort(item core.Item) error {
+	return fmt.Errorf("read the end of %s in %s: %w", item.Key, s.Place(), errGone)
 }
 
 // part reads a part of a large object again.

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"nova/core"
 	"nova/core/format"
@@ -17,6 +18,9 @@ type Source struct {
 	Config  s3store.Config // without a cluster
 	Store   core.Store     // the name by which the cluster knows it
 	Cluster string         // name or id; may be empty if the store holds only one
+	// IsStopped reports whether no server of the cluster runs. It may take long, and is called only for a gap
+	// that a crash could have left. nil: that is not known.
+	IsStopped func(context.Context, format.Membership) bool
 }
 
 // Target is where Run copies to.
@@ -41,6 +45,9 @@ func Run(ctx context.Context, source Source, to Target, o Options) (r Result, er
 	defer from.Endpoint().Close()
 	c := newCopier(from, to.Place, o)
 	return c.recorded(ctx, func(m format.Membership) error {
+		if source.IsStopped != nil {
+			c.isStopped = sync.OnceValue(func() bool { return source.IsStopped(ctx, m) })
+		}
 		if to.Empty {
 			if err := c.checkNew(); err != nil {
 				return err

@@ -71,6 +71,7 @@ type command struct {
 	ctx       context.Context
 	interrupt context.CancelFunc
 	event, of string
+	isStopped bool // the source's server
 	left      atomic.Int64
 }
 
@@ -168,7 +169,8 @@ func (c *command) copy(acceptLoss bool) (err error) {
 	} else {
 		to := Target{Place: target.Place(), Empty: len(c.target.Objects) == 0}
 		to.Open = func(context.Context) (s3store.Config, error) { return c.config(c.target), c.ctx.Err() }
-		result, err = Run(c.ctx, Source{Config: c.config(c.source), Store: "source"}, to, o)
+		isStopped := func(context.Context, format.Membership) bool { return c.isStopped }
+		result, err = Run(c.ctx, Source{Config: c.config(c.source), Store: "source", IsStopped: isStopped}, to, o)
 	}
 	c.Lock()
 	defer c.Unlock()
@@ -226,8 +228,9 @@ func deleteUnder(objects map[string]string, prefix string) {
 
 // copyWithObstacle undoes the obstacle and the run afterwards.
 func (s *commandSeed) copyWithObstacle() {
-	s.server.writeSlot()
-	s.server.writeSlot()
+	for range modelPipeline + 1 {
+		s.server.writeSlot()
+	}
 	s.server.writeLog()
 	source, target, saved := s.source.Objects, s.target.Objects, *s.seed
 	defer func(oldSource, oldTarget map[string]string, damaged map[string]bool) {
@@ -239,7 +242,7 @@ func (s *commandSeed) copyWithObstacle() {
 	}(maps.Clone(source), maps.Clone(target), maps.Clone(s.inTarget))
 
 	obstacles := []string{"a gap", "a lost object", "a late slot", "a lost slot below a cut", "a damaged spare", "another cluster",
-		"no backup", "a cut meanwhile", "a vanished copy", "an older source", "a taken copy", "a restored source",
+		"a crash", "no backup", "a cut meanwhile", "a vanished copy", "an older source", "a taken copy", "a restored source",
 		"a source that is a copy", "an inherited copy", "a lost end", "a lost state", "a purged fence"}
 	n := rand.New(rand.NewPCG(rapid.Uint64().Draw(s.T, "obstacle"), uint64(len(source)))).IntN(len(obstacles)) // evenly
 	obstacle, spare := obstacles[n], folder+plan.ObjectOf("b", 2, &s.server.entries[0]).Key()
@@ -254,12 +257,17 @@ func (s *commandSeed) copyWithObstacle() {
 	}
 	s.closeStores()
 	c, promised := s.drawCommand(requestsOfCopies, "no event", "no event"), s.promised
-	accepts, gap := steptest.Pick(s.Case, "accept loss", false, true), folder+slotKey(s.server.end.slots-2)
+	accepts, gap := steptest.Pick(s.Case, "accept loss", false, true), folder+slotKey(s.server.end.slots-1-modelPipeline)
 	succeeds, isLoss, newest := false, false, s.server.backups[len(s.server.backups)-1]
+	c.isStopped = steptest.Pick(s.Case, "no server runs", true, false) && !s.isBucket["target"] // Copy cannot ask.
 	switch obstacle {
 	case "a gap":
 		delete(source, gap)
 		succeeds, isLoss = accepts, true
+	case "a crash": // Only the last of the slots in flight has landed, and a settlement has begun.
+		last := s.server.end.slots + modelPipeline - 1
+		source[folder+slotKey(last)], source[folder+slotKey(last+1)] = source[gap], format.EncodeFence("s", 1, uint64(last+1))
+		succeeds, isLoss = accepts || c.isStopped, !c.isStopped
 	case "a late slot": // It was not acknowledged when the run began.
 		delete(source, gap)
 		defer time.AfterFunc(gapWait/2, func() { s.Locked(s.server.putBack) }).Stop()

@@ -18,6 +18,9 @@ var (
 	folder      = seedCluster.ID + "/"
 )
 
+// modelPipeline is how many slots the server writes at once.
+const modelPipeline = 2
+
 // modelServer writes and deletes the objects of a cluster with one stream and one chain. Its keys begin with folder.
 type modelServer struct {
 	objects map[string]string // of the source
@@ -97,6 +100,7 @@ func (m *modelServer) backUp() {
 		trimmed = uint64(m.backups[n].slots)
 	}
 	part := format.EncodeRows([]core.Row{
+		row(keys.ChainConst("s", 1), format.ChainConst{Stores: []core.Store{"source"}, Pipeline: modelPipeline}.Encode()),
 		row(keys.ChainHead("s", 1), format.ChainHead{State: format.ChainOpen, Checkpoint: uint64(m.end.slots)}.Encode()),
 		row(keys.ChainTrim("s", 1), format.ChainTrim{Trimmed: trimmed, Rewritten: trimmed}.Encode()),
 		row(keys.Ref(1, ref.End-1), ref.Encode()),

@@ -51,6 +51,7 @@ type seed struct {
 	server         modelServer
 	source, target *memstores.Directory
 	limits         Limits
+	ahead          time.Duration // the clock of the next run
 	running        bool
 	interrupt      context.CancelFunc
 
@@ -93,7 +94,7 @@ func (s *seed) copy(ctx context.Context, acceptLoss bool) (Result, error) {
 	to := Target{Place: "directory /target"}
 	to.Open = func(context.Context) (s3store.Config, error) { return s3store.Config{Backend: s.target}, nil }
 	from := Source{Config: s3store.Config{Backend: s.source}, Store: "source"}
-	return Run(ctx, from, to, Options{AcceptLoss: acceptLoss, Limits: s.limits, Log: quiet})
+	return Run(ctx, from, to, Options{AcceptLoss: acceptLoss, Limits: s.limits, Log: quiet, clockAhead: core.Ms(s.ahead.Milliseconds())})
 }
 
 func (s *seed) verify(d *memstores.Directory) (Verdict, error) {

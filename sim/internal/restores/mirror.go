@@ -140,13 +140,14 @@ func (m *copier) choose() {
 	}
 	run, present := mirror.NewRun(m.Now(), fmt.Sprint(len(m.marks))), listAll(m.target, "")
 	refusal, plan := m.state.Admit(present, m.marks), m.state.Plan(run, present, m.marks, chosen)
-	if recent.MayBeOutdated(plan.Remove, m.listings.GoneMeanwhile()) {
+	removals := plan.Removals()
+	if recent.MayBeOutdated(removals, m.listings.GoneMeanwhile()) {
 		return
 	}
 	lost, _ := recent.Missing(chosen)
 	losses.Keys = append(losses.Keys, lost...)
-	if refusal != nil || losses.Keys != nil || slices.ContainsFunc(plan.Remove, recent.Needs) {
-		m.BreakLaw(law.Drains, "a copy of a sound cluster is refused: %v; it is said to lack %v, or one of %v", refusal, losses.Keys, plan.Remove)
+	if refusal != nil || losses.Keys != nil || slices.ContainsFunc(removals, recent.Needs) {
+		m.BreakLaw(law.Drains, "a copy of a sound cluster is refused: %v; it is said to lack %v, or one of %v", refusal, losses.Keys, removals)
 	}
 	m.marks = append(m.marks, core.Item{Key: mirror.RunsPrefix + string(run)})
 	m.remove(m.target, plan.Discard)
