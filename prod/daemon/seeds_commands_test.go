@@ -82,6 +82,7 @@ func (s *clusterSeed) faultOf(name string) faultKind {
 
 // call is the memstores.Caller of all stores.
 func (s *clusterSeed) call(ctx context.Context, name string, effect func() core.Reply) (r core.Reply, _ error) {
+	s.Trace(name)
 	fault := s.faultOf(name)
 	if ctx.Err() == nil && (fault == "" || fault == lostReply) {
 		s.Locked(func() { r = effect() })

@@ -31,7 +31,7 @@ import (
 func TestSeedsOfPowerCuts(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(c.T, "seed"), rapid.Uint64().Draw(c.T, "sequence")))
-		r := &run{disk: memfs.New(700 << 20), random: random, places: map[string]bool{}}
+		r := &run{disk: memfs.New(700 << 20), random: random, places: map[string]bool{}, trace: c.Trace}
 		r.live()
 		if r.broken != "" {
 			c.Fatal(r.broken)
@@ -123,6 +123,7 @@ func (s *requestSeed) now() core.Ms { return core.Ms(time.Now().UnixMilli() + s.
 func (s *requestSeed) own(flaw string) (*Owner, error) {
 	defer synctest.Wait()
 	in := s.disk.Start(func(kind memfs.Call, path string) error {
+		s.Trace(string(kind) + " " + path)
 		isCounted := !strings.HasPrefix(path, "/data/.ballast/") || strings.HasSuffix(path, "/0") || strings.HasSuffix(path, "/bytes")
 		if isCounted && !strings.HasPrefix(string(kind), "sync") && s.calls.Add(-1) == 0 {
 			return syscall.EIO

@@ -46,7 +46,7 @@ func TestAPowerCutTakesBackNoAnswer(t *testing.T) {
 func firstViolation(t *testing.T, seeds uint64, omitted string, places map[string]bool) (broken string) {
 	for seed := uint64(0); seed < seeds && broken == ""; seed++ {
 		synctest.Test(t, func(*testing.T) {
-			r := &run{disk: memfs.New(700 << 20), random: rand.New(rand.NewPCG(seed, 0)), omitted: omitted, places: places}
+			r := &run{disk: memfs.New(700 << 20), random: rand.New(rand.NewPCG(seed, 0)), omitted: omitted, places: places, trace: func(string) {}}
 			if r.live(); r.broken != "" {
 				broken = fmt.Sprintf("seed %d: %s", seed, r.broken)
 			}
@@ -60,6 +60,7 @@ type run struct {
 	disk      *memfs.Disk // too small for a ballast
 	random    *rand.Rand
 	omitted   string
+	trace     func(call string)
 	server    *memfs.Process
 	ofCluster int  // so many first requests are about the only object that is replaced
 	calm      bool // calls neither wait nor fail
@@ -157,6 +158,7 @@ func (r *run) proceed(failsSync bool) {
 // start starts a process. A removal of a folder does not wait, since its caller holds a mutex.
 func (r *run) start() (p *memfs.Process, in vfs.FS) {
 	p = r.disk.Start(func(kind memfs.Call, path string) error {
+		r.trace(string(kind) + " " + path)
 		if r.calm || kind == memfs.RemoveDir || p.Ended() {
 			return nil
 		}

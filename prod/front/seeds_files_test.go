@@ -117,8 +117,10 @@ func TestSeedsOfCertificates(t *testing.T) {
 			switch c.Below("mistake", 8) {
 			case 4:
 				key.write("half")
-			case 5, 6:
-				s.must(os.Remove(steptest.Pick(c, "missing", cert.path, key.path)))
+			case 5:
+				s.must(os.Remove(cert.path))
+			case 6:
+				s.must(os.Remove(key.path))
 			default:
 				usable = true
 			}

@@ -157,6 +157,7 @@ type fault struct {
 }
 
 func (s *seed) call(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
+	s.Trace(name)
 	s.Lock()
 	defer s.Unlock()
 	switch f := s.fault.Load(); {

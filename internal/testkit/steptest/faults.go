@@ -103,6 +103,7 @@ func (c *Case) faultOf(name string) (_ Mode, ended <-chan struct{}) {
 
 // Call is a request to a neighbour. It returns the result of effect, ErrFault, or the error of ctx.
 func Call[R any](ctx context.Context, c *Case, name string, effect func() R) (none R, err error) {
+	c.Trace(name)
 	mode, ended := c.faultOf(name)
 	travel := func(slow, lost Mode) error {
 		if mode == slow {

@@ -1,12 +1,17 @@
 // Package steptest runs one component through steps that rapid draws, in simulated time. Only tests use it.
 //
 // A test gives the component neighbours in memory, which answer through Call. It adds its steps, and calls
-// Run with its invariants. The order of goroutines within a step is not drawn. So an invariant must hold in
-// every order, and a rare failure may need several runs to show again.
+// Run with its invariants. An invariant must hold in every order of goroutines.
+//
+// A case also draws that order, its schedule. Under the runtime that make components builds, the seed thus decides
+// the whole run. With plain go test and the race detector the seed gives the same draws, but Go chooses the order.
 package steptest
 
 import (
+	"cmp"
+	"flag"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -29,26 +34,63 @@ type Case struct {
 	clients   atomic.Int64 // that have not returned
 	faults    []*fault
 	disturbed time.Time
+	traced    bool
+	violation atomic.Pointer[violation]
 }
 
 // Property returns what to give to rapid.Check. When test returns, the case's context ends, and every
 // goroutine must then end by itself. The test must not be parallel: half of the cases shrink the size limits.
 func Property(test func(*Case)) func(*rapid.T) {
+	var shrinking *violation // the first of all cases
+	traced := flag.Lookup("rapid.log").Value.String() == "true"
 	return func(t *rapid.T) {
-		// On one thread most failures repeat, and the race detector survives the bubble's timers (go.dev/issue/78156).
+		// The seeded runtime needs one thread, and so does the race detector with a bubble's timers (go.dev/issue/78156).
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 		if rapid.Bool().Draw(t, "small size limits") {
 			defer sizes.Shrink()()
 		}
-		rapid.SyncTest(t, func(t *rapid.T) {
-			c := &Case{T: t, actions: map[string]func(*rapid.T){}}
-			t.Cleanup(func() {
-				time.Sleep(time.Hour)
-				synctest.Wait()
-			})
-			defer c.EndFaults()
-			test(c)
+		if !isSeeded {
+			t.Logf("This run is not seeded, and may not repeat. For one that is, give rapid's seed to: make components ONLY=%s SEED=", t.Name())
+		}
+		c := &Case{T: t, actions: map[string]func(*rapid.T){}, traced: traced}
+		c.runInBubble(test)
+		v := c.violation.Load()
+		if v == nil {
+			return
+		}
+		shrinking = cmp.Or(shrinking, v)
+		if v.rule != shrinking.rule {
+			t.Fatal(v.message) // Rapid tells failures apart by their line, and so does not shrink one into another.
+		}
+		t.Fatal(v.message)
+	}
+}
+
+// runInBubble passes a panic on, unless it follows a violation: a case that ends early often leaves a deadlock.
+func (c *Case) runInBubble(test func(*Case)) {
+	defer func() {
+		if c.violation.Load() != nil {
+			_ = recover()
+		}
+	}()
+	seedBubble(rapid.Uint64().Draw(c.T, "schedule"))
+	rapid.SyncTest(c.T, func(*rapid.T) {
+		c.Cleanup(func() {
+			time.Sleep(time.Hour)
+			synctest.Wait()
+			// The seeded runtime derives this number from how often it has switched goroutines.
+			c.Trace(fmt.Sprint("the end, ", rand.Uint32()))
 		})
+		defer c.EndFaults()
+		test(c)
+	})
+}
+
+// Trace logs a call to a neighbour under -rapid.log, by which make components TWICE=1 compares two runs. Call
+// does so itself.
+func (c *Case) Trace(call string) {
+	if c.traced {
+		c.Log("call:", call)
 	}
 }
 
@@ -76,8 +118,16 @@ func (c *Case) Pauses(weight int, lengths ...time.Duration) {
 }
 
 func (c *Case) add(name string, weight int, do func()) {
+	action := func(*rapid.T) {
+		defer func() {
+			if c.Failed() { // Rapid would drop the step if a shrunk case ran out of draws in it.
+				c.FailNow()
+			}
+		}()
+		do()
+	}
 	for i := range weight { // rapid sorts the names.
-		c.actions[fmt.Sprintf("%02d.%03d %s", (2*i+1)*50/weight, len(c.actions), name)] = func(*rapid.T) { do() }
+		c.actions[fmt.Sprintf("%02d.%03d %s", (2*i+1)*50/weight, len(c.actions), name)] = action
 	}
 }
 
@@ -86,6 +136,7 @@ func (c *Case) Go(client func()) {
 	c.clients.Add(1)
 	go func() {
 		defer c.clients.Add(-1)
+		defer c.failOnPanic()
 		client()
 	}()
 }
@@ -112,7 +163,7 @@ func (c *Case) AwaitClients() {
 	synctest.Wait()
 	for pause := 10 * time.Millisecond; c.clients.Load() > 0; pause *= 2 {
 		if pause > time.Hour {
-			c.Fatalf("%d clients still wait, an hour after the last fault", c.clients.Load())
+			c.Fatalf("every client must return within an hour of the last fault: %d still wait", c.clients.Load())
 		}
 		time.Sleep(pause)
 		synctest.Wait()

@@ -47,6 +47,7 @@ func TestSeedsOfForwardedRequests(t *testing.T) {
 			request, answer := httptest.NewRequest(http.MethodGet, "/?a=b", nil), http.Header{}
 			from.Identify(request, urls[i])
 			sent, err := request.Clone(c.Context()), to.Admit(c.Context(), request.Header)
+			c.Trace(fmt.Sprint(sent.URL, sent.Header, err))
 			mustPass := from.table == to.table && isCurrent && hasRow(from) && hasRow(to)
 			if err == nil && from.table != to.table || err != nil && mustPass {
 				c.Fatalf("from metastore %d to %d, %v gets %v", from.table, to.table, request.Header, err)

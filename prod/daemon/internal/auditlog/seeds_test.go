@@ -24,7 +24,8 @@ func TestSeedsOfTheAuditLog(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &seed{Case: c, deleted: map[deletion]bool{}, failures: map[string]string{}}
 		dials := core.SpecDials()
-		s.table = memstores.NewTable(&dials, func(_ context.Context, _ string, effect func() core.Reply) (core.Reply, error) {
+		s.table = memstores.NewTable(&dials, func(_ context.Context, name string, effect func() core.Reply) (core.Reply, error) {
+			c.Trace(name)
 			if s.down {
 				return core.Reply{}, steptest.ErrFault
 			}

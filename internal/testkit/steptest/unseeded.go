@@ -1,0 +1,7 @@
+//go:build !seeded
+
+package steptest
+
+const isSeeded = false
+
+func seedBubble(uint64) {}
