@@ -118,22 +118,15 @@ func edits() []edit {
 	return all
 }
 
-// toolchain is what go env reports.
-type toolchain struct{ GOROOT, GOVERSION, GOMODCACHE string }
-
 // misfit explains that the overlay cannot be used with a toolchain.
 func (t toolchain) misfit(cause error) error {
 	return fmt.Errorf("the overlay for seeded runs was written for %s and does not fit %s: %w\n"+
-		"Install %[1]s, or adapt scenarios/host/seeded/overlay.go. "+
+		"Install %[1]s from https://go.dev/dl, or adapt scenarios/host/seeded/overlay.go. "+
 		"go test ./scenarios/host needs no overlay, but its runs do not repeat", fittingRelease, t.GOVERSION, cause)
 }
 
 // editedFiles returns the changed sources of the standard library, by path.
 func (t toolchain) editedFiles() (map[string]string, error) {
-	if t.GOMODCACHE != "" && strings.HasPrefix(t.GOROOT, t.GOMODCACHE+string(filepath.Separator)) {
-		return nil, fmt.Errorf("go refuses an overlay for a toolchain in the module cache: "+
-			"copy %s elsewhere, and put its bin folder first in PATH", t.GOROOT)
-	}
 	files := map[string]string{filepath.Join(t.GOROOT, "src/runtime/seeded.go"): baton}
 	for _, e := range edits() {
 		path := filepath.Join(t.GOROOT, "src", e.file)

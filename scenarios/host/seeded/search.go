@@ -18,7 +18,8 @@ const mostFailures = 5
 // search runs a range of seeds.
 type search struct {
 	*options
-	root, scratch, binary string
+	root, scratch string
+	binary        string // of the host's tests, or the folder with those of the components
 
 	taken, passed, failed atomic.Uint64
 	processor             atomic.Int64 // nanoseconds of all runs

@@ -30,10 +30,29 @@ func TestAReleaseThatDoesNotFitIsNamed(t *testing.T) {
 	}
 }
 
-func TestAToolchainInTheModuleCacheIsRefused(t *testing.T) {
-	_, err := toolchain{GOROOT: "/mod/golang.org/toolchain", GOMODCACHE: "/mod"}.editedFiles()
-	if err == nil || !strings.Contains(err.Error(), "module cache") {
-		t.Errorf("got %v", err)
+// fakeGo puts a script into PATH as the go command.
+func fakeGo(t *testing.T, script string) {
+	t.Helper()
+	dir := t.TempDir()
+	t.Setenv("PATH", dir)
+	if err := os.WriteFile(filepath.Join(dir, "go"), []byte("#!/bin/sh\n"+script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTheFittingReleaseIsObtained(t *testing.T) {
+	t.Setenv("GOTOOLCHAIN", "local")
+	fakeGo(t, `echo '{"GOROOT": "/mod/'$GOTOOLCHAIN'", "GOMODCACHE": "/mod"}'`)
+	got, err := obtainToolchain(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if target, err := os.Readlink(got.GOROOT); err != nil || target != "/mod/"+fittingRelease {
+		t.Errorf("%s leads to %q: %v", got.GOROOT, target, err)
+	}
+	fakeGo(t, "exit 1")
+	if _, err := obtainToolchain(t.Context(), t.TempDir()); err == nil || !strings.Contains(err.Error(), "GOTOOLCHAIN="+fittingRelease) {
+		t.Errorf("offline, the error has no remedy: %v", err)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -36,13 +35,6 @@ func (s *search) runTests(ctx context.Context) error {
 	}
 	fmt.Printf("ok  \tnova/scenarios/host\t%d tests, seeded\n", len(names))
 	return nil
-}
-
-// runUnseededTests is for a toolchain that cannot build the overlay.
-func (s *search) runUnseededTests(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "go", "test", "-vet=off", "-timeout=60m", "./scenarios/host")
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.root, os.Stdout, os.Stderr
-	return cmd.Run()
 }
 
 func (s *search) testBinary(ctx context.Context, args ...string) *exec.Cmd {
