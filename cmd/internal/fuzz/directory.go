@@ -11,6 +11,7 @@ import (
 	"slices"
 	"syscall"
 
+	"nova/internal/components"
 	"nova/internal/human"
 	"nova/sim/record"
 )
@@ -29,13 +30,25 @@ const (
 	mostFailures = 50
 )
 
-// run is a seed of the core's simulator, or of the whole program.
+// run is a seed of the core's simulator, of the whole program, or of a batch of a component's cases.
 type run struct {
-	Seed uint64
-	Host bool `json:",omitzero"`
+	Seed      uint64
+	Host      bool            `json:",omitzero"` // it needs the seeded runtime
+	Component components.Test `json:",omitzero"`
+}
+
+// casesOfARun take about as long as a host seed.
+const casesOfARun = 200
+
+// cases returns the batch of a component. Rapid's seeds grow with the square of a case's number, so batches are that far apart.
+func (r run) cases() components.Cases {
+	return components.Cases{Test: r.Component, First: r.Seed*casesOfARun*casesOfARun + 1, Count: casesOfARun}
 }
 
 func (r run) String() string {
+	if r.Component != "" {
+		return fmt.Sprintf("batch %d of %s", r.Seed, r.Component)
+	}
 	if r.Host {
 		return fmt.Sprint("host seed ", r.Seed)
 	}
@@ -43,17 +56,24 @@ func (r run) String() string {
 }
 
 // tally counts runs.
-type tally struct{ Seeds, HostSeeds int64 }
+type tally struct{ Seeds, HostSeeds, Batches int64 }
 
 func (t *tally) add(r run) {
-	if r.Host {
+	switch {
+	case r.Component != "":
+		t.Batches++
+	case r.Host:
 		t.HostSeeds++
-	} else {
+	default:
 		t.Seeds++
 	}
 }
 
 func (t tally) String() string {
+	if t.Batches > 0 {
+		return fmt.Sprintf("%s, %s and %s of components",
+			human.Count(t.Seeds, "seed"), human.Count(t.HostSeeds, "host seed"), human.Count(t.Batches, "run"))
+	}
 	if t.HostSeeds == 0 {
 		return human.Count(t.Seeds, "seed")
 	}
@@ -64,6 +84,7 @@ func (t tally) String() string {
 type failure struct {
 	run
 	What      string // the message
+	Command   string `json:",omitzero"` // that repeats the failed case of a component
 	Build     string // under which it has last failed
 	Count     int64  // runs that have failed in this way
 	Size      int    // of its file
@@ -78,6 +99,8 @@ func (f *failure) file() string {
 	switch {
 	case f.HasRecord:
 		return fmt.Sprint("seed-", f.Seed, record.Ext)
+	case f.Component != "":
+		return fmt.Sprint(f.Component.Name(), "-", f.Seed, ".txt")
 	case f.Host:
 		return fmt.Sprint("host-seed-", f.Seed, ".txt")
 	}
@@ -196,6 +219,14 @@ func (d *directory) begin(host bool) run {
 	return r
 }
 
+// beginComponent takes a batch of the next test in turn. It is numbered like the host seed that has just begun.
+func (d *directory) beginComponent(tests []components.Test) run {
+	seed := d.NextHostSeed - 1
+	r := run{Seed: seed, Host: true, Component: tests[seed%uint64(len(tests))]}
+	d.Unfinished = append(d.Unfinished, r)
+	return r
+}
+
 func (d *directory) finish(r run) {
 	d.Unfinished = slices.DeleteFunc(d.Unfinished, func(u run) bool { return u == r })
 	d.Finished.add(r)
@@ -205,7 +236,7 @@ func (d *directory) finish(r run) {
 // known, keep only counts it and returns false. But some records hardly shrink, so a much shorter run of
 // a known kind takes the place of such a one.
 func (d *directory) keep(f *failure, got outcome) (bool, error) {
-	f.What, f.HasRecord = got.What, got.Record != nil
+	f.What, f.Command, f.HasRecord = got.What, got.Command, got.Record != nil
 	content := got.Record
 	if !f.HasRecord {
 		content = []byte(got.Output)

@@ -31,14 +31,14 @@ type Options struct {
 	Shrink   Budget // for each failure
 
 	Worker   []string            // the command line of a process that calls Serve
-	Host     string              // the seeded test binary of scenarios/host; "": no host seeds run
+	Host     string              // the seeded test binary of scenarios/host, with those of components beside it; "": neither run
 	Program  string              // how a user starts the simulator: "nova sim"
 	Quote    func(string) string // makes a path one word of a shell's command line
 	Progress io.Writer
 }
 
 const (
-	// seedsPerHostSeed gives the core and the host about the same processor time.
+	// seedsPerHostSeed gives the core, the host and the components about the same processor time.
 	seedsPerHostSeed = 15
 	// saveEvery bounds the work that is repeated after a kill.
 	saveEvery = 2 * time.Second
@@ -55,7 +55,7 @@ type search struct {
 
 	mu        sync.Mutex // guards the rest
 	dir       *directory
-	resumed   []run      // unfinished runs of an earlier invocation
+	resumed   []run      // unfinished runs of an earlier invocation, and batches that are next
 	stale     []*failure // of another build, and not yet tried again
 	unshrunk  []*failure
 	started   int64 // runs
@@ -113,11 +113,13 @@ func pop[T any](queue *[]T) T {
 	return first
 }
 
-func (s *search) canRun(r run) bool { return !r.Host || s.host != nil }
+func (s *search) canRun(r run) bool {
+	return !r.Host || (s.host != nil && s.host.builds[r.Component] != "")
+}
 
 func (s *search) buildFor(r run) string {
 	if r.Host {
-		return s.host.build
+		return s.host.builds[r.Component]
 	}
 	return s.build
 }
@@ -176,13 +178,16 @@ func (s *search) nextTask() task {
 		r = pop(&s.resumed)
 	} else {
 		r = s.dir.begin(s.host != nil && s.started%(seedsPerHostSeed+1) == 0)
+		if r.Host && len(s.host.components) > 0 {
+			s.resumed = append(s.resumed, s.dir.beginComponent(s.host.components))
+		}
 	}
 	return func(ctx context.Context, w *worker) error { return s.try(ctx, w, r) }
 }
 
 func (s *search) execute(ctx context.Context, w *worker, r run) (outcome, error) {
 	if r.Host {
-		return s.host.run(ctx, r.Seed)
+		return s.host.run(ctx, r)
 	}
 	return w.do(ctx, job{Seed: r.Seed})
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"nova/core/law"
 	"nova/sim"
@@ -205,6 +206,28 @@ func TestASearchKeepsFailingHostSeeds(t *testing.T) {
 	o.Host, o.Runs = "", 1
 	wantSearch(t, t.Context(), o, 1, "not tried again")
 	o.Host = script(t, "exit 0")
+	wantSearch(t, t.Context(), o, 0, "Moved to gone")
+}
+
+func TestASearchKeepsFailingCasesOfComponents(t *testing.T) {
+	o := options(t, t.TempDir(), "", seedsPerHostSeed+2)
+	t.Chdir(t.TempDir())
+	source := "func TestA(t *T) {\n\trapid.Check" + "(t, steptest.Property(run))\n}\n"
+	if err := os.CopyFS(".", fstest.MapFS{"go.mod": {}, "scenarios/host/a_test.go": {Data: []byte(source)}}); err != nil {
+		t.Fatal(err)
+	}
+	build := func(component string) {
+		o.Host = script(t, "exit 0")
+		binaries := fstest.MapFS{"scenarios-host.test": {Data: []byte("#!/bin/sh\n" + component), Mode: 0o700}}
+		if err := os.CopyFS(o.Host+".components", binaries); err != nil {
+			t.Fatal(err)
+		}
+	}
+	build(`echo "[rapid] failed after 0 tests: a record is lost"; echo "To reproduce, specify $1 $2"; exit 1`)
+	wantSearch(t, t.Context(), o, 1, "1 host seed and 1 run of components",
+		"a record is lost\n  make components ONLY=scenarios/host/TestA SEED=1  # 1 seed; output in TestA-0.txt\n")
+	build("exit 0")
+	o.Runs = 1
 	wantSearch(t, t.Context(), o, 0, "Moved to gone")
 }
 

@@ -32,9 +32,10 @@ type job struct {
 
 // outcome is the result of a job or of a host seed. What is empty if nothing has failed.
 type outcome struct {
-	What   string
-	Record []byte // that repeats the failure; nil if a process has failed
-	Output string // of that process
+	What    string
+	Record  []byte // that repeats the failure; nil if a process has failed
+	Output  string // of that process
+	Command string // that repeats the failed case of a component
 
 	Tested    story.Totals // by a seed of the core's simulator
 	OutOfTime bool         // shrinking has ended for lack of time

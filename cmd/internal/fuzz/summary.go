@@ -58,6 +58,8 @@ func (s *search) howToRepeat(f *failure) string {
 	switch {
 	case f.HasRecord:
 		return fmt.Sprintf("%s replay %s --story  # %s", s.Program, file, note)
+	case f.Component != "":
+		return fmt.Sprintf("%s  # %s; output in %s", f.Command, note, file)
 	case f.Host:
 		return fmt.Sprintf("make host SEED=%d  # %s; output in %s", f.Seed, note, file)
 	case hasRestores(f.Seed):
