@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"nova/internal/components"
 )
 
 const goldenScripts = "./scenarios/golden"
@@ -27,8 +30,9 @@ var errSurvives = errors.New("does not fail")
 // checks runs the models, scripts and tests that mutants name.
 type checks struct {
 	*Builds
-	mu       sync.Mutex
-	binaries map[[2]string]func() (string, error) // of tests, by overlay and package
+	components []components.Test
+	mu         sync.Mutex
+	binaries   map[[2]string]func() (string, error) // of tests, by overlay and package
 }
 
 // survives returns an error unless k fails under mutant i.
@@ -40,6 +44,9 @@ func (c *checks) survives(ctx context.Context, i int, k killer) error {
 	case byScript:
 		return c.test(ctx, i, goldenScripts, `Test\w+/`+k.name, []string{"-no-guard"})
 	case byTest:
+		if test := components.Test(path.Join(k.pkg, k.name)); slices.Contains(c.components, test) {
+			return c.component(ctx, i, test, k.flags)
+		}
 		return c.test(ctx, i, k.pkg, k.name, k.flags)
 	}
 	return nil
@@ -89,18 +96,25 @@ func (c *checks) overlayOf(i int) (overlay, env string, err error) {
 
 // testBinary builds the tests of a package, once for each overlay.
 func (c *checks) testBinary(ctx context.Context, overlay, pkg string) (string, error) {
-	key := [2]string{overlay, pkg}
+	return c.buildOnce(ctx, overlay, "the tests of "+pkg, func(binary string) []string {
+		if pkg == seededHost {
+			return []string{"run", pkg, "-overlay", overlay, "-build", binary}
+		}
+		return []string{"test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, pkg}
+	})
+}
+
+// buildOnce runs the go command with the arguments that write to a path, and returns that path.
+func (c *checks) buildOnce(ctx context.Context, overlay, what string, args func(path string) []string) (string, error) {
+	key := [2]string{overlay, what}
 	c.mu.Lock()
 	if c.binaries[key] == nil {
 		binary := filepath.Join(c.scratch, fmt.Sprintf("%d.test", len(c.binaries)))
 		c.binaries[key] = sync.OnceValues(func() (string, error) {
-			cmd := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary, pkg)
-			if pkg == seededHost {
-				cmd = exec.CommandContext(ctx, "go", "run", pkg, "-overlay", overlay, "-build", binary)
-			}
+			cmd := exec.CommandContext(ctx, "go", args(binary)...)
 			cmd.Dir = c.root
 			if out, err := cmd.CombinedOutput(); err != nil {
-				return "", fmt.Errorf("build the tests of %s: %w\n%s", pkg, err, out)
+				return "", fmt.Errorf("build %s: %w\n%s", what, err, out)
 			}
 			return binary, nil
 		})

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"nova/faults"
+	"nova/internal/components"
 	"nova/internal/testkit/tier"
 )
 
@@ -47,7 +48,11 @@ func TestPlantedAreKilled(t *testing.T) {
 	if builds.blendErr != nil {
 		t.Fatalf("a mutant does not compile: %v", builds.blendErr)
 	}
-	others := &checks{Builds: builds, binaries: map[[2]string]func() (string, error){}}
+	tests, err := components.List(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	others := &checks{Builds: builds, components: tests, binaries: map[[2]string]func() (string, error){}}
 	var results []Result
 	t.Run("core-seeds", func(t *testing.T) { results = killByCoreSeeds(t, builds, asIs) })
 	t.Run("host-seeds", func(t *testing.T) { killByHostSeeds(t, others) })
