@@ -19,7 +19,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 120 }}
     container:
-      # .ci/run installs Debian's packages as root. Host seeds need this release of Go.
+      # .ci/run installs Debian's packages as root. Seeded runs would otherwise download this release of Go.
       image: golang:1.26.8-bookworm
       options: --init --shm-size 1g --privileged # The nightly tests mount disks and make network namespaces.
     steps:
