@@ -71,6 +71,9 @@ func enableExtensions(choose chooser, d *core.Dials) {
 	d.LateSweep, d.LateRows = 2*d.ReadGrace, [...]int{1, 2, 8192, 8192}[choose("LateRows", 4)]
 	d.TrimBucket, d.KeepDropped = cmp.Or(d.TrimBucket, 300), 2*d.RequestLife
 	d.StreamIdle = [...]core.Ms{100, 3000}[choose("StreamIdle", 2)]
+	if d.PollEvery <= 450 && choose("seldom probes", 2) == 0 { // As in production, auditors find a dead star before its marker does.
+		d.LiveHeadProbe = 3000
+	}
 
 	all := likeProduction(choose)
 	if all || choose("reads ahead", 2) == 0 {

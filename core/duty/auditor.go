@@ -96,6 +96,7 @@ type Auditor struct {
 	early     earlyRewrite
 	late      lateSweep
 	damage    damageWatch
+	deadStars deadStarWatch
 	drains    Drains
 }
 
@@ -105,6 +106,8 @@ const earlyBranch = core.Branch(keys.Queues + 1)
 const lateBranch = core.Branch(keys.Queues + 4)
 
 const damageBranch = core.Branch(keys.Queues + 5)
+
+const deadStarBranch = core.Branch(keys.Queues + 6)
 
 // Step never finishes.
 func (a *Auditor) Step(t core.Turn, e *core.Env) bool {
@@ -120,6 +123,9 @@ func (a *Auditor) Step(t core.Turn, e *core.Env) bool {
 	}
 	if e.Dials.DamageEvery > 0 && a.Queues.Has(keys.Reap) && (!replied || to == damageBranch) {
 		a.damage.Step(t.Branch(damageBranch), e)
+	}
+	if watchesDeadStars(&e.Dials) && a.Queues.Has(keys.Settle) && (!replied || to == deadStarBranch) {
+		a.deadStars.Step(t.Branch(deadStarBranch), e)
 	}
 	for q := range keys.Queue(keys.Queues) {
 		if a.Queues.Has(q) && (!replied || to == core.Branch(q)) {

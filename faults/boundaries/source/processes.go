@@ -12,7 +12,7 @@ import (
 // otherMachines lists the root machines of the roles that are no duty. The machines of the
 // duties are the drains of duty.Drains, and their roles are the names of its fields.
 var otherMachines = map[string][]string{
-	"auditor":      {"duty.registrar", "duty.earlyRewrite", "duty.lateSweep", "duty.damageWatch"},
+	"auditor":      {"duty.registrar", "duty.earlyRewrite", "duty.lateSweep", "duty.damageWatch", "duty.deadStarWatch"},
 	"star":         {"serve.Star"},
 	"create":       {"serve.Create", "serve.CreateMany"},
 	"delete":       {"serve.Delete"},

@@ -35,6 +35,8 @@ var (
 		{"chain/", "lease/settle/", []string{"settle"}},
 		{"sched/denorm/", "due/denorm/", nil},
 		{"sched/orphan/", "due/orphan/", nil},
+		{"due/settle/", "star/", []string{"auditor"}},
+		{"due/settle/", "chain/", []string{"auditor"}},
 		{"park/", "due/", []string{"unpark"}},
 		{"mint/", "gone/", nil},
 		{"mint/", "star/", []string{"star"}},
