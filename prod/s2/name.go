@@ -26,10 +26,7 @@ func RefuseEmptyNames(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		status, body := EncodeError(Errorf(CodeBadPath, `the path %.200q has an empty name, "." or "..": write each / in a name as %%2F`, r.URL.EscapedPath()))
-		w.Header().Set("Content-Type", JSON.ContentType())
-		w.WriteHeader(status)
-		_, _ = w.Write(body) // An error means that the client has gone.
+		Refuse(w, r, Errorf(CodeBadPath, `the path %.200q has an empty name, "." or "..": write each / in a name as %%2F`, r.URL.EscapedPath()))
 	})
 }
 

@@ -29,7 +29,7 @@ func checkCluster(on *daemon.Cluster, api *front.Config, answer http.ResponseWri
 	}
 	is := client.Cluster{ID: on.Identity().ID, Name: on.Identity().Name}
 	if meant != "?" && meant != is.ID {
-		refuse(answer, s2.Errorf(s2.CodeBadHeader, "the request is for the cluster %q, and this server is of another: check its address", meant))
+		s2.Refuse(answer, request, s2.Errorf(s2.CodeBadHeader, "the request is for the cluster %q, and this server is of another: check its address", meant))
 		return false
 	}
 	if meant != "?" {
@@ -43,7 +43,7 @@ func checkCluster(on *daemon.Cluster, api *front.Config, answer http.ResponseWri
 		answer.Header().Set(client.ClusterHeader, is.Encode())
 	} else if !s2.HasCode(err, s2.CodeAuthn) { // The handler refuses a wrong token.
 		// Its own check may succeed, and an answer without the header says that the token has no prefix.
-		refuse(answer, err)
+		s2.Refuse(answer, request, err)
 		return false
 	}
 	return true

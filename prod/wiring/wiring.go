@@ -197,7 +197,7 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 		p.requests.begun.Add(1)
 		defer p.requests.ended.Add(1)
 		if <-open; !on.MayAnswer(request.Context()) {
-			refuseUnconfirmed(answer)
+			refuseUnconfirmed(answer, request)
 			return
 		}
 		tellUndo(on, answer, request)
@@ -209,15 +209,8 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 }
 
 // refuseUnconfirmed answers with a code after which clients may repeat even an append.
-func refuseUnconfirmed(answer http.ResponseWriter) {
-	refuse(answer, s2.Errorf(s2.CodeHotServer, "the server cannot confirm with its bucket that no other has taken over: try again"))
-}
-
-func refuse(answer http.ResponseWriter, why error) {
-	status, body := s2.EncodeError(why)
-	answer.Header().Set("Content-Type", s2.JSON.ContentType())
-	answer.WriteHeader(status)
-	_, _ = answer.Write(body) // The client may be gone.
+func refuseUnconfirmed(answer http.ResponseWriter, request *http.Request) {
+	s2.Refuse(answer, request, s2.Errorf(s2.CodeHotServer, "the server cannot confirm with its bucket that no other has taken over: try again"))
 }
 
 // beginBasins creates the default basin, and finishes deletions of others and of expired

@@ -143,10 +143,7 @@ func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.warnings.Do(func() {
 		l.log.Warn("clients are refused at the connection limit: add a star, or raise --memory-mib, --max-connections or the limit on open files", "limit", l.limit)
 	})
-	status, body := s2.EncodeError(s2.Errorf(s2.CodeUnavailable,
-		"this server is at its limit of %d connections or %d requests, and has done nothing: try again, or ask another", l.limit, requestsPerConn*l.limit))
-	w.Header().Set("Content-Type", s2.JSON.ContentType())
 	w.Header().Set("Retry-After", "1")
-	w.WriteHeader(status)
-	_, _ = w.Write(body) // An error means that the client has gone.
+	s2.Refuse(w, r, s2.Errorf(s2.CodeUnavailable,
+		"this server is at its limit of %d connections or %d requests, and has done nothing: try again, or ask another", l.limit, requestsPerConn*l.limit))
 }

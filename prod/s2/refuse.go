@@ -1,0 +1,14 @@
+package s2
+
+import "net/http"
+
+// Refuse answers a request with an error, without reading its body.
+func Refuse(w http.ResponseWriter, r *http.Request, why error) {
+	status, body := EncodeError(why)
+	w.Header().Set("Content-Type", JSON.ContentType())
+	if r.ProtoMajor == 1 && r.ContentLength < 0 { // Otherwise net/http holds the answer until an idle body ends.
+		w.Header().Set("Connection", "close")
+	}
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // An error means that the client has gone.
+}
