@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"nova/core"
 	"nova/core/format"
@@ -67,6 +68,20 @@ func Reason(err error) serve.Reason { return records.Reason(err) }
 
 // ReasonError is the error for a reason, nil for none.
 func ReasonError(r serve.Reason) error { return records.ReasonError(r) }
+
+// RecordsError says which records of which object could not be read.
+type RecordsError struct {
+	First, Last uint64
+	Object      string
+	Err         error
+}
+
+// Error keeps its wording: nova copy and nova stream recover of releases up to 0.9 take the range from it.
+func (e *RecordsError) Error() string {
+	return fmt.Sprintf("records %d to %d of %s: %v", e.First, e.Last, e.Object, e.Err)
+}
+
+func (e *RecordsError) Unwrap() error { return e.Err }
 
 // ParseQueue is the queue with this name.
 func ParseQueue(name string) (keys.Queue, bool) { return auditlog.ParseQueue(name) }

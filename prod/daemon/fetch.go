@@ -30,7 +30,7 @@ func (s *Session) fetchExtents(ctx context.Context, extents []serve.Extent, unti
 	}
 	if err == nil && m.Reason != serve.None {
 		x := &extents[m.Failed]
-		err = fmt.Errorf("records %d to %d of %s/%s: %w", x.First, x.End()-1, placeOf(x).Store, placeOf(x).Key, ReasonError(m.Reason))
+		err = &RecordsError{First: x.First, Last: x.End() - 1, Object: string(placeOf(x).Store) + "/" + placeOf(x).Key, Err: ReasonError(m.Reason)}
 	}
 	return bytes, err
 }

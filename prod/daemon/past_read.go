@@ -25,7 +25,8 @@ func (p *Past) Read(ctx context.Context, id, next, end uint64, f func(*Record) e
 		case partEnd <= at:
 			return at, err
 		case partEnd >= end:
-			return at, fmt.Errorf("no store has an intact copy: records %d to %d of %s: %w", at, end-1, object, ReasonError(serve.Lost))
+			lost := &RecordsError{First: at, Last: end - 1, Object: object, Err: ReasonError(serve.Lost)}
+			return at, fmt.Errorf("no store has an intact copy: %w", lost)
 		}
 		next, end = at, partEnd // The failure may have been of later records.
 	}

@@ -28,10 +28,10 @@ type auditedAppender struct {
 
 // Add implements Appender.
 func (a *auditedAppender) Add(ctx context.Context, batch *s2.AppendInput) (Promise, error) {
-	before, trims := trimPoint(batch)
+	before, _ := trimPoint(batch)
 	conditional := batch.MatchSeqNum != nil || batch.FencingToken != nil
 	promise, err := a.to.Add(ctx, batch)
-	if trims {
+	if before > 0 { // A trim to 0 deletes nothing. nova copy asks its source for the fencing token by one.
 		a.h.audit(a.r, a.by, s2.OpTrim, a.at, err, slog.Uint64("before", before), slog.Bool("conditional", conditional))
 	}
 	return promise, err

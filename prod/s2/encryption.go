@@ -60,7 +60,8 @@ func RequestKey(h http.Header, cipher string) (*EncryptionKey, error) {
 		err = errors.New("the key is missing")
 	}
 	if err != nil {
-		return nil, Errorf(CodeBadHeader, "the stream is encrypted with %s, and %v: send 32 bytes in base64 as the header s2-encryption-key", cipher, err)
+		message := fmt.Sprintf("the stream is encrypted with %s, and %v: send 32 bytes in base64 as the header s2-encryption-key", cipher, err)
+		return nil, &Error{Status: statuses[CodeBadHeader], Code: CodeBadHeader, Message: message, Cipher: cipher}
 	}
 	return key, nil
 }

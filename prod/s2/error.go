@@ -17,6 +17,16 @@ type Error struct {
 	Status  int // of HTTP
 	Code    Code
 	Message string
+
+	// Only Nova's servers send these, and only after release 0.9.
+	Lost   *LostRange // with CodeLost: the records at which the read has stopped
+	Cipher string     // with CodeBadHeader: the cipher of a stream for which the request has no valid key
+}
+
+// LostRange is consecutive records that are permanently lost. Both ends are included.
+type LostRange struct {
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
 }
 
 // Errorf returns an *Error with the code's status.
@@ -103,15 +113,17 @@ func (e *OutOfRange) Error() string {
 
 // errorBody is every JSON body of an error. What is nil is not in it.
 type errorBody struct {
-	Code                 *Code     `json:"code,omitempty"`
-	Message              *string   `json:"message,omitempty"`
-	SeqNumMismatch       *uint64   `json:"seq_num_mismatch,omitempty"`
-	FencingTokenMismatch *string   `json:"fencing_token_mismatch,omitempty"`
-	Start                *Position `json:"start,omitempty"`
-	End                  *Position `json:"end,omitempty"`
-	Tail                 *Position `json:"tail,omitempty"`
-	Records              *uint64   `json:"records,omitempty"`
-	Undecided            *uint64   `json:"undecided,omitempty"`
+	Code                 *Code      `json:"code,omitempty"`
+	Message              *string    `json:"message,omitempty"`
+	SeqNumMismatch       *uint64    `json:"seq_num_mismatch,omitempty"`
+	FencingTokenMismatch *string    `json:"fencing_token_mismatch,omitempty"`
+	Start                *Position  `json:"start,omitempty"`
+	End                  *Position  `json:"end,omitempty"`
+	Tail                 *Position  `json:"tail,omitempty"`
+	Records              *uint64    `json:"records,omitempty"`
+	Undecided            *uint64    `json:"undecided,omitempty"`
+	Lost                 *LostRange `json:"lost,omitempty"`
+	Cipher               string     `json:"cipher,omitempty"`
 }
 
 // EncodeError returns the status and the JSON body that tell a client of err. An
@@ -143,7 +155,7 @@ func describeError(err error) (status int, b errorBody) {
 	case errors.As(err, &out):
 		return http.StatusRequestedRangeNotSatisfiable, errorBody{Tail: &out.Tail}
 	case errors.As(err, &coded):
-		return coded.Status, errorBody{Code: &coded.Code, Message: &coded.Message}
+		return coded.Status, errorBody{Code: &coded.Code, Message: &coded.Message, Lost: coded.Lost, Cipher: coded.Cipher}
 	}
 	return statuses[CodeOther], errorBody{Code: new(CodeOther), Message: new(err.Error())}
 }
@@ -161,7 +173,7 @@ func DecodeError(status int, body []byte) error {
 		case status == http.StatusRequestedRangeNotSatisfiable && b.Tail != nil:
 			return &OutOfRange{Tail: *b.Tail}
 		case b.Code != nil && b.Message != nil:
-			return &Error{Status: status, Code: *b.Code, Message: *b.Message}
+			return &Error{Status: status, Code: *b.Code, Message: *b.Message, Lost: b.Lost, Cipher: b.Cipher}
 		}
 	}
 	const most = 200 // bytes of a foreign page that are worth showing

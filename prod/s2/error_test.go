@@ -21,6 +21,7 @@ func TestErrorsAsClientsGetThem(t *testing.T) {
 		{&SeqNumMismatch{}, 412, `{"seq_num_mismatch":0}`},
 		{&FencingTokenMismatch{}, 412, `{"fencing_token_mismatch":""}`},
 		{&OutOfRange{Tail: Position{3, 9}}, 416, `{"tail":{"seq_num":3,"timestamp":9}}`},
+		{&Error{Status: 410, Code: CodeLost, Lost: &LostRange{Last: 4}}, 410, `{"code":"lost","message":"","lost":{"first":0,"last":4}}`},
 		{errors.New("a row is odd"), 500, `{"code":"other","message":"a row is odd"}`},
 		{&LinesError{Err: Errorf(CodeInvalid, "line 3: no"), Done: done}, 422,
 			`{"code":"invalid","message":"line 3: no","start":{"seq_num":0,"timestamp":0},"end":{"seq_num":2,"timestamp":5},"tail":{"seq_num":2,"timestamp":5},"records":2,"undecided":0}`},
@@ -37,6 +38,7 @@ func TestErrorsComeBack(t *testing.T) {
 	for _, err := range []error{
 		Errorf(CodeHotServer, "elsewhere"), &SeqNumMismatch{Next: 7}, &FencingTokenMismatch{Token: "t"}, &OutOfRange{Tail: Position{3, 9}},
 		&Error{Status: 503, Code: "of_a_newer_server", Message: "later"},
+		&Error{Status: 410, Code: CodeLost, Lost: &LostRange{}}, &Error{Status: 400, Code: CodeBadHeader, Cipher: AES256GCM},
 	} {
 		if got := DecodeError(EncodeError(err)); !cmp.Equal(got, err) {
 			t.Errorf("%#v came back as %#v", err, got)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -72,6 +73,8 @@ func FuzzEncryptionKeyHeader(f *testing.F) {
 			}
 		} else if !HasCode(err, CodeBadHeader) || fits != strings.Contains(err.Error(), AES256GCM) || strings.Contains(err.Error(), valid[:20]) {
 			t.Fatal(err)
+		} else if refusal, _ := errors.AsType[*Error](err); fits != (refusal.Cipher == AES256GCM) {
+			t.Fatalf("%v has the cipher %q", err, refusal.Cipher)
 		}
 	})
 }

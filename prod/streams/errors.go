@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 
 	"nova/core/serve"
 	"nova/prod/budget"
@@ -66,7 +67,11 @@ func tell(err error, purpose front.Purpose, doing string, args ...any) error {
 			code = s2.CodeHotServer
 		}
 	}
-	return s2.Errorf(code, "%s: %v", fmt.Sprintf(doing, args...), err)
+	message := fmt.Sprintf("%s: %v", fmt.Sprintf(doing, args...), err)
+	if records, ok := errors.AsType[*daemon.RecordsError](err); ok && code == s2.CodeLost {
+		return &s2.Error{Status: http.StatusGone, Code: code, Message: message, Lost: &s2.LostRange{First: records.First, Last: records.Last}}
+	}
+	return s2.Errorf(code, "%s", message)
 }
 
 // orRetry turns the "not found" of an append to a deleted stream into an error that clients retry,

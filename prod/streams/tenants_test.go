@@ -132,6 +132,7 @@ func TestChangesAreLoggedWithTheTokensName(t *testing.T) {
 			{alice, "PUT /streams/a", `{"retention_policy":{"age":999}}`, 200, "op=reconfigure-stream" + stream + "token=a "},
 			{alice, "PATCH /streams/a", `{"retention_policy":null}`, 200, "op=reconfigure-stream" + stream + "token=a "},
 			{alice, "POST /streams/a/records", trimFirst, 200, "op=trim" + stream + "before=1 conditional=false token=a "},
+			{alice, "POST /streams/a/records", strings.Replace(trimFirst, `\u0001`, `\u0000`, 1), 200, ""},
 			{alice, "POST /trim?bucket=test-basin&name=a&before=2", "", 204, "op=trim" + stream + "before=2 token=a "},
 			{alice, "DELETE /streams/a", "", 202, "op=delete-stream" + stream + "token=a "},
 			{alice, "DELETE /streams/a", "", 404, ""},

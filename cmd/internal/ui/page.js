@@ -12,7 +12,7 @@ function explained(error) {
     byId("sign-in").hidden = false;
     return token ? error : new Error("this server needs an access token: enter one above");
   }
-  if (error.body?.code === "bad_header" && /S2-Encryption-Key/i.test(error.message)) {
+  if (error.body?.cipher) {
     byId("unlock").hidden = false;
     if (!keys.has(keyName(place))) return new Error("the stream is encrypted: enter its key above");
   }

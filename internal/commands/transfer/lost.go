@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"regexp"
@@ -21,14 +22,20 @@ func isLost(r *s2.Record) bool {
 	return len(r.Body) == 0 && len(r.Headers) == 1 && string(r.Headers[0].Name) == lostHeader
 }
 
-var lostRange = regexp.MustCompile(`.*: (records \d+ to \d+) of `) // the last match, since a stream's name comes first
+// releasedLoss finds the range in the message of a server up to release 0.9, which has no field for it.
+// It takes the last match, since a stream's name comes first.
+var releasedLoss = regexp.MustCompile(`.*: (records \d+ to \d+) of `)
 
 // lostIn returns the records that an error names as lost.
 func lostIn(err error) (first, last uint64, ok bool) {
-	if !s2.HasCode(err, s2.CodeLost) {
+	answer, ok := errors.AsType[*s2.Error](err)
+	if !ok || answer.Code != s2.CodeLost {
 		return 0, 0, false
 	}
-	found := lostRange.FindStringSubmatch(err.Error())
+	if answer.Lost != nil {
+		return answer.Lost.First, answer.Lost.Last, true
+	}
+	found := releasedLoss.FindStringSubmatch(err.Error())
 	if found == nil {
 		return 0, 0, false
 	}
