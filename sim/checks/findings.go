@@ -20,11 +20,10 @@ import (
 //   - An output is committed only by a process that has checked all its bytes.
 type Findings struct {
 	sim       *sim.Sim
-	bad       map[shown]bool      // the store has given the process a bad answer for the object
-	garbled   map[string]int      // by settled object: reads of an intact footer that arrived damaged
-	absent    map[place]string    // the settled object that a job's last read of a store has not found
-	checked   map[shown]int64     // bytes at the beginning of an output that the process has checked
-	unchecked map[string]bool     // uploads with a part that had no checksum
+	bad       map[shown]bool   // the store has given the process a bad answer for the object
+	garbled   map[string]int   // by settled object: reads of an intact footer that arrived damaged
+	absent    map[place]string // the settled object that a job's last read of a store has not found
+	checked   checkedBytes
 	floors    map[*sim.Proc]int64 // the highest that the process has heard of
 	committed map[string]bool     // settled objects
 }
@@ -36,9 +35,9 @@ type shown struct {
 
 // ObserveFindings judges the findings of a run that begins with an empty cluster.
 func ObserveFindings(s *sim.Sim, j *Judge) *Findings {
-	f := &Findings{sim: s, bad: map[shown]bool{}, garbled: map[string]int{}, absent: map[place]string{}, checked: map[shown]int64{},
-		unchecked: map[string]bool{}, committed: map[string]bool{}, floors: map[*sim.Proc]int64{}}
-	j.Observe(Observer{Sent: f.sent, Replied: f.replied, Changed: f.changed})
+	f := &Findings{sim: s, bad: map[shown]bool{}, garbled: map[string]int{}, absent: map[place]string{}, checked: newCheckedBytes(),
+		committed: map[string]bool{}, floors: map[*sim.Proc]int64{}}
+	j.Observe(Observer{Replied: f.replied, Changed: f.changed})
 	observeTrims(s, j)
 	return f
 }
@@ -60,26 +59,13 @@ func (f *Findings) hasOldFormat() bool {
 	return err == nil && cluster.Upgrade.To < format.Format3
 }
 
-func lacksChecksum(op *core.Op) bool {
-	return op.Kind == core.KCopyPart || slices.ContainsFunc(op.Body, func(p core.Piece) bool { return p.NoCRC })
-}
-
-func (f *Findings) sent(e *sim.Effect) {
-	if op := &e.Op; (op.Kind == core.KCopyPart || op.Kind == core.KUploadPart) && lacksChecksum(op) {
-		f.unchecked[op.Upload()] = true
-	}
-}
-
 func (f *Findings) replied(e *sim.Effect, r *core.Reply) {
 	op := &e.Op
-	at := shown{e.Proc, op.Obj()}
+	f.checked.replied(e, r)
 	switch {
 	case op.Kind == core.KFetch || op.Kind == core.KReadRange || op.Kind == core.KReadTail:
 		f.noteRead(e, r)
 	case r.Outcome != core.OK:
-	case op.Kind == core.KCreate && strings.HasPrefix(op.Key, "data/") && !lacksChecksum(op),
-		op.Kind == core.KComplete && !f.unchecked[op.Upload()]:
-		f.checked[at] = 1 << 62
 	case op.Kind == core.KTake && op.Key == core.FloorQueue:
 		floor, _ := core.DecodeFloor(r.Val)
 		f.floors[e.Proc] = max(f.floors[e.Proc], floor.Rev)
@@ -93,16 +79,13 @@ func (f *Findings) noteRead(e *sim.Effect, r *core.Reply) {
 	}
 	at, b := shown{e.Proc, op.Obj()}, f.sim.World.Bucket(op.Store)
 	delete(f.absent, place{e.Proc, e.Path})
-	switch {
-	case isBadAnswer(op, r):
+	if isBadAnswer(op, r) {
 		f.bad[at] = true
 		if settled && r.Outcome == core.Absent {
 			f.absent[place{e.Proc, e.Path}] = op.Key
 		} else if settled && op.Kind == core.KReadRange && servesFooter(b, op) {
 			f.garbled[op.Key]++
 		}
-	case settled && r.Outcome == core.OK && op.Kind == core.KFetch && op.Off <= f.checked[at]:
-		f.checked[at] = max(f.checked[at], op.Off+op.Len)
 	}
 }
 
@@ -239,7 +222,7 @@ func (f *Findings) whyNotCommitted(e *sim.Effect, c *world.Change) string {
 			continue
 		}
 		f.committed[at.Key] = true
-		if n := f.checked[shown{e.Proc, at}]; n < entry.Footer.Off {
+		if n := f.checked.firstUnchecked(shown{e.Proc, at}); n < entry.Footer.Off {
 			return fmt.Sprintf("has checked only %d of %d bytes of %s", n, entry.Footer.Off, at.Key)
 		}
 	}
