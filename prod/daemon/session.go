@@ -59,6 +59,9 @@ func (c *Cluster) newSession(tally *Tally, now func() core.Ms) (*Session, error)
 		o.Sinks, o.Stores, o.Widths.Fetches = s.sinks, cache.Stores(o.Stores), readConnections(memory)
 		o.Now, o.FetchWaits = now, memory.meters.Of(waits.StoreConnections)
 		o.Widths.Gets = 2 // When etcd is slow, more reads share a request.
+		if !c.s3.About().Networked {
+			o.Files = c.objects
+		}
 		if c.gate != nil {
 			o.Interceptor = c.gate.ForStar()
 		}

@@ -27,8 +27,17 @@ func (system) Rmdir(path string) error               { return syscall.Rmdir(path
 
 func (system) CreateTemp(dir string) (vfs.File, error) { return opened(os.CreateTemp(dir, "")) }
 
+// OpenFile avoids os.OpenFile, which offers each file to the network poller in five more system calls.
 func (system) OpenFile(path string, flag int) (vfs.File, error) {
-	return opened(os.OpenFile(path, flag, 0o600))
+	for {
+		fd, err := syscall.Open(path, flag|syscall.O_CLOEXEC, 0o600)
+		if err == nil {
+			return systemFile{os.NewFile(uintptr(fd), path)}, nil
+		}
+		if !errors.Is(err, syscall.EINTR) {
+			return nil, &fs.PathError{Op: "open", Path: path, Err: err}
+		}
+	}
 }
 
 // Measure also refuses a file system whose syncs, links and locks cannot be relied on.

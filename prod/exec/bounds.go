@@ -22,6 +22,15 @@ func (g gate) enter(ctx context.Context) error {
 	}
 }
 
+func (g gate) tryEnter() bool {
+	select {
+	case g <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 func (g gate) leave() { <-g }
 
 // boundedStore is an object store with bounds and a budget of its own. No two stores share

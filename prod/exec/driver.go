@@ -179,15 +179,19 @@ func (r *machineRun) startEffect(e core.Effect, effects *sync.WaitGroup) {
 	})
 }
 
-// answerAtOnce performs an operation on a queue if it need not wait, which saves two goroutines for
-// each request of a client. The reply queues behind those that have come already.
+// answerAtOnce performs an operation on a queue if it need not wait, or a fetch from a local file. That
+// saves two goroutines each. The reply queues behind those that have come already.
 func (r *machineRun) answerAtOnce(e *core.Effect, effects *sync.WaitGroup) bool {
 	reply, ok := r.driver.tryQueueOp(&e.Op)
+	var took time.Duration
+	if !ok {
+		reply, took, ok = r.driver.fetchFile(r.ctx, &e.Op)
+	}
 	if !ok {
 		return false
 	}
 	if r.driver.options.OnAnswer != nil {
-		r.driver.options.OnAnswer(*e, reply, 0)
+		r.driver.options.OnAnswer(*e, reply, took)
 	}
 	select {
 	case r.events <- core.Event{Path: e.Path, Reply: reply}:

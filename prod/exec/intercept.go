@@ -18,7 +18,8 @@ type Interceptor interface {
 	// Perform answers any operation but a KGet and those on a Queue that need not wait. It may call
 	// send several times, or not at all.
 	Perform(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply
-	// Passes reports, without blocking, whether the reply to a KGet may be delivered as it is.
+	// Passes reports, without blocking, whether the reply to a KGet, or to a fetch from
+	// Options.Files, may be delivered as it is. If that of a fetch may not, Perform gets the fetch.
 	Passes(op *core.Op, reply *core.Reply) bool
 	// Hold returns what to deliver instead of a reply that has not passed.
 	Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply

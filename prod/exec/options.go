@@ -34,6 +34,9 @@ type Options struct {
 	// read. A process that takes no records or serves no reads needs none.
 	Blobs Blobs
 	Sinks Sinks
+	// Files has those of Stores that are on a local disk, without any cache before them. A machine's fetches
+	// into Sinks read them directly, and are charged to no budget.
+	Files map[core.Store]ObjectStore
 	// Cache holds whole objects that many small pieces are read from. Without a cache
 	// every run of pieces is read with a request of its own, and none is sent ahead. Drivers
 	// with the same dials may share a cache.
