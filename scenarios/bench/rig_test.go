@@ -4,9 +4,13 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,8 +40,9 @@ const (
 // of every stream, one stream's after the other's.
 type shape struct {
 	slots, streams int
-	chunks         int // of a stream in a slot
-	size           int // of a chunk
+	chunks         int   // of a stream in a slot
+	size           int   // of a chunk
+	cache          int64 // bytes of the fetch cache; 0 is the daemon's default
 }
 
 // window is how many bytes of a stream the batch holds: an output's data.
@@ -59,6 +64,23 @@ type rig struct {
 	opts  exec.Options
 	env   core.Env
 	rows  []core.Write // of the batch, as an absorb leaves them
+
+	fetched atomic.Int64 // bytes that the eras have asked for
+}
+
+// fetchCounter counts the bytes of fetches.
+type fetchCounter struct {
+	exec.ObjectStore
+	bytes *atomic.Int64
+}
+
+func (s fetchCounter) Open(ctx context.Context, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
+	body, reply, err := s.ObjectStore.Open(ctx, key, off, n)
+	if n < 0 {
+		n = reply.Size
+	}
+	s.bytes.Add(n)
+	return body, reply, err
 }
 
 func newRig(b *testing.B, s shape) *rig {
@@ -70,7 +92,8 @@ func newRig(b *testing.B, s shape) *rig {
 	r.env.Stores.ByClass = [core.Classes][]core.Store{{store}, {store}}
 	r.meta = openMetastore(b, stack.Client())
 	r.plain = plainClient(b, stack.S3)
-	r.opts = exec.Options{Dials: r.env.Dials, Meta: r.meta, Stores: map[core.Store]exec.ObjectStore{store: openStore(b, configOf(stack.S3))}, Log: log}
+	objects := fetchCounter{openStore(b, configOf(stack.S3)), &r.fetched}
+	r.opts = exec.Options{Dials: r.env.Dials, Meta: r.meta, Stores: map[core.Store]exec.ObjectStore{store: objects}, Log: log}
 	r.writeSlots(b)
 	return r
 }
@@ -175,7 +198,7 @@ func (r *rig) settle(b *testing.B) *[core.NoteKinds]int64 {
 	b.Helper()
 	var notes [core.NoteKinds]int64
 	o := r.opts
-	o.Cache = exec.NewCache(256 * mib)
+	o.Cache = exec.NewCache(cmp.Or(r.cache, 256*mib))
 	o.Requests = map[core.Store]*exec.Budget{}
 	for name := range o.Stores {
 		o.Requests[name] = exec.NewBudget(0, 64)

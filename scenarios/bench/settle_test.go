@@ -14,7 +14,8 @@ import (
 // is reported is the median of the pairs.
 //
 //	settle-MB/s, plain-MB/s   bytes of chunks a second, by the wall clock
-//	settle/plain              of the speeds: small is to reach 0.8, copied 1.2
+//	settle/plain              of the speeds: small is to reach 0.8, copied 1.2, 300KB and 1MB 0.7
+//	fetches/byte              bytes that the era fetches for each that it rewrites, without footers
 //	cpu-settle/plain          of the CPU time, client and servers together: what a
 //	                          busy machine does not blur
 func BenchmarkSettle(b *testing.B) {
@@ -30,6 +31,9 @@ func BenchmarkSettle(b *testing.B) {
 		{"tiny", shape{slots: 16, streams: 128, chunks: 1, size: 32 * kib}, 64 * mib},
 		// Long chunks, which the store copies.
 		{"copied", shape{slots: 6, streams: 2, chunks: 1, size: 8 * mib}, 8 * mib},
+		// Bulk appends, in slots of four times the cache or more.
+		{"300KB", shape{slots: 32, streams: 16, chunks: 1, size: 300_000, cache: 32 * mib}, 64 * mib},
+		{"1MB", shape{slots: 24, streams: 6, chunks: 1, size: 1_000_000, cache: 32 * mib}, 64 * mib},
 	} {
 		b.Run(c.name, func(b *testing.B) { pairs(b, newRig(b, c.shape), c.part) })
 	}
@@ -43,6 +47,7 @@ func pairs(b *testing.B, r *rig, part int) {
 		return measure(func() { r.settle(b) })
 	}
 	era()
+	fetches := float64(r.fetched.Load()) / float64(r.bytes())
 	for id := range uint64(r.streams) {
 		r.settled(b, id+1)
 	}
@@ -66,6 +71,7 @@ func pairs(b *testing.B, r *rig, part int) {
 	b.ReportMetric(median(mine), "settle-MB/s")
 	b.ReportMetric(median(plain), "plain-MB/s")
 	b.ReportMetric(median(ratios), "settle/plain")
+	b.ReportMetric(fetches, "fetches/byte")
 	b.ReportMetric(median(work), "cpu-settle/plain")
 }
 
