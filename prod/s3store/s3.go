@@ -35,6 +35,7 @@ func (e *Endpoint) putInput(bucket, key string, body io.Reader) *s3.PutObjectInp
 
 // Put implements provider.Bucket.
 func (b *s3Bucket) Put(ctx context.Context, via provider.Sender, w provider.Write) error {
+	growStack(0)
 	in := b.e.putInput(b.name, w.Key, w.Body)
 	in.ContentLength, in.ChecksumCRC32C, in.ContentMD5 = &w.Size, unlessEmpty(w.CRC32C), unlessEmpty(w.MD5)
 	if !w.Replace {
@@ -50,6 +51,16 @@ func (b *s3Bucket) Put(ctx context.Context, via provider.Sender, w provider.Writ
 		_, err = b.e.client.PutObject(ctx, in, over(via))
 	}
 	return err
+}
+
+// growStack gives its goroutine the stack that the SDK needs. The SDK's middleware is a hundred calls deep,
+// and a stack that doubles on the way down has all these frames adjusted each time.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [40 << 10]byte
+	frame[i] = 1 // The compiler must keep the frame.
+	return frame[i/2]
 }
 
 var errNoLength = errors.New("the answer has no length")
