@@ -13,6 +13,7 @@ import (
 
 	"nova/core"
 	"nova/core/duty"
+	"nova/core/keys"
 	"nova/core/transcript"
 	"nova/prod/daemon/internal/auditlog"
 	"nova/prod/exec"
@@ -91,6 +92,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		yielding := &pressure.Yielding{Metastore: o.Meta, Gauge: &c.pressure, AtMost: time.Duration(c.Dials.PollEvery) * time.Millisecond / 20}
 		yielding.IsBehind = a.diary.IsBehind
 		o.Meta, o.Pause, o.Joins = yielding, yielding.Pause, duty.IsPerStream
+		o.Rewrites = func(p core.Path) bool { return keys.Queue(p.Branch(0)) == keys.Denorm }
 		o.Requests = make(map[core.Store]*exec.Budget, len(o.Stores))
 		for name := range o.Stores {
 			o.Requests[name] = exec.NewBudget(cfg.RequestsPerSecond, 64)

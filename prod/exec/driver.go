@@ -23,7 +23,8 @@ type Driver struct {
 	stores     map[core.Store]*boundedStore
 	log        *limitedLog
 
-	scans, txns gate // of the metastore
+	scans, txns  gate // of the metastore
+	smallUploads smallUploads
 
 	mu     sync.Mutex
 	queues map[string]*Queue
@@ -86,6 +87,8 @@ type machineRun struct {
 	events   chan core.Event
 	shares   map[core.Branch]gate // of the driver's scans
 	joined   context.Context      // of the effects that Options.Joins selects; or nil
+
+	rewriteScans, rewriteTxns context.Context // the same for Options.Rewrites
 }
 
 // Run drives a machine until the machine is done (nil), breaks its contract
@@ -112,7 +115,11 @@ func (d *Driver) RunGuarded(ctx context.Context, m core.Machine, w Witness, g Gu
 	defer cancel()
 	r := &machineRun{driver: d, witness: w, guard: g, ctx: ctx, machine: m, pending: map[core.Path]core.Kind{}, events: make(chan core.Event, 64)}
 	if d.options.Joins != nil {
-		r.joined = d.withJoiner(ctx, &effects)
+		r.joined = d.withJoiner(ctx, &effects, gatherBriefly)
+	}
+	if d.options.Rewrites != nil {
+		r.rewriteScans = d.withJoiner(ctx, &effects, gatherBriefly)
+		r.rewriteTxns = d.withJoiner(ctx, &effects, d.smallUploads.gather)
 	}
 	r.exchange.Now = d.options.Now()
 	if err := r.takeTurn(r.exchange.Start(), true, &effects); err != nil {
@@ -179,10 +186,13 @@ func (r *machineRun) startEffect(e core.Effect, effects *sync.WaitGroup) {
 	})
 }
 
-// answerAtOnce performs an operation on a queue if it need not wait, or a fetch from a local file. That
-// saves two goroutines each. The reply queues behind those that have come already.
+// answerAtOnce performs an operation on a queue if it need not wait, a read of a cached footer, or a
+// fetch from a local file. That saves goroutines. The reply queues behind those that have come already.
 func (r *machineRun) answerAtOnce(e *core.Effect, effects *sync.WaitGroup) bool {
 	reply, ok := r.driver.tryQueueOp(&e.Op)
+	if !ok {
+		reply, ok = r.driver.tryCachedFooter(&e.Op)
+	}
 	var took time.Duration
 	if !ok {
 		reply, took, ok = r.driver.fetchFile(r.ctx, &e.Op)

@@ -28,10 +28,8 @@ func (d *Driver) fetchFile(ctx context.Context, op *core.Op) (reply core.Reply, 
 	began := time.Now()
 	b, ok := readIntact(ctx, files, op)
 	reply = core.Reply{Size: op.Len}
-	if interceptor := d.options.Interceptor; ok && interceptor != nil {
-		ok = interceptor.Passes(op, &reply)
-	}
-	return reply, time.Since(began), ok && d.options.Sinks.Put(int(op.Num), b) == nil
+	ok = ok && d.passes(*op, reply) && d.options.Sinks.Put(int(op.Num), b) == nil
+	return reply, time.Since(began), ok
 }
 
 // readIntact tries once to read the bytes of a fetch, and reports whether their checksum is right.

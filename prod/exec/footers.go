@@ -86,6 +86,15 @@ func (f *footerCache) evictFooter(o core.Obj) {
 // same, and its chunks need no second one.
 const smallSlot = 64 << 10
 
+// tryCachedFooter answers the read of a footer if that needs no wait, and reports whether it has.
+func (d *Driver) tryCachedFooter(op *core.Op) (core.Reply, bool) {
+	if op.Kind != core.KReadRange || d.options.Cache == nil || d.options.Retired(op.Store) {
+		return core.Reply{}, false
+	}
+	reply, ok := d.options.Cache.footers.lookUp(op)
+	return reply, ok && d.passes(*op, reply)
+}
+
 // readRange reads a footer, from the cache if the cache holds the footer or its object.
 func (d *Driver) readRange(ctx context.Context, op *core.Op) core.Reply {
 	c := d.options.Cache

@@ -18,8 +18,8 @@ type Interceptor interface {
 	// Perform answers any operation but a KGet and those on a Queue that need not wait. It may call
 	// send several times, or not at all.
 	Perform(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply
-	// Passes reports, without blocking, whether the reply to a KGet, or to a fetch from
-	// Options.Files, may be delivered as it is. If that of a fetch may not, Perform gets the fetch.
+	// Passes reports, without blocking, whether the reply to a KGet may be delivered as it is. It is
+	// also asked of reads that the driver can answer at once. Perform gets only those that do not pass.
 	Passes(op *core.Op, reply *core.Reply) bool
 	// Hold returns what to deliver instead of a reply that has not passed.
 	Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply
@@ -35,6 +35,11 @@ func (d *Driver) interceptGet(ctx context.Context, op core.Op, answer func(core.
 		}
 		d.background.Go(func() { answer(interceptor.Hold(ctx, &op, reply)) })
 	}
+}
+
+// passes reports whether the driver may answer a read of a store at once.
+func (d *Driver) passes(op core.Op, reply core.Reply) bool {
+	return d.options.Interceptor == nil || d.options.Interceptor.Passes(&op, &reply)
 }
 
 // intercept has the Interceptor perform any operation but a KGet.

@@ -42,7 +42,7 @@ func ScanMany(ctx context.Context, m Metastore, scans []core.Op) ([]core.Reply, 
 	return replies, nil
 }
 
-// joiner gathers the effects that Options.Joins selects into few requests to the metastore.
+// joiner gathers the effects that Options.Joins or Rewrites selects into few requests to the metastore.
 //
 // It serves one run of one machine, and sends with that run's context. So nothing is sent for a
 // machine that was dropped. It works below the Interceptor, which sees each effect on its own.
@@ -50,6 +50,7 @@ type joiner struct {
 	driver  *Driver
 	ctx     context.Context
 	running *sync.WaitGroup
+	gather  func() // waits for others to join the first effect of a request
 
 	gets        gathered[keyRequest]
 	scans, txns gathered[waitingOp]
@@ -66,12 +67,14 @@ type waitingOp struct {
 // joinerKey is the key of a context's value: the joiner of an effect.
 type joinerKey struct{}
 
-func (d *Driver) withJoiner(ctx context.Context, running *sync.WaitGroup) context.Context {
+func (d *Driver) withJoiner(ctx context.Context, running *sync.WaitGroup, gather func()) context.Context {
 	return context.WithValue(ctx, joinerKey{}, &joiner{
-		driver: d, ctx: ctx, running: running,
+		driver: d, ctx: ctx, running: running, gather: gather,
 		scansInFlight: make(gate, concurrentJoined), txnsInFlight: make(gate, concurrentJoined),
 	})
 }
+
+func gatherBriefly() { time.Sleep(joinDelay) }
 
 // joinerOf returns nil for an effect that goes alone.
 func (d *Driver) joinerOf(ctx context.Context) *joiner {
@@ -81,21 +84,21 @@ func (d *Driver) joinerOf(ctx context.Context) *joiner {
 	return nil
 }
 
-// gathered holds what has come within joinDelay of the first.
+// gathered holds what has come while the first was waiting.
 type gathered[T keyRequest | waitingOp] struct {
 	mu      sync.Mutex
 	waiting []T
 }
 
-func (g *gathered[T]) add(one T, running *sync.WaitGroup, send func([]T)) {
+func (g *gathered[T]) add(one T, j *joiner, send func([]T)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.waiting = append(g.waiting, one)
 	if len(g.waiting) > 1 {
 		return
 	}
-	running.Go(func() {
-		time.Sleep(joinDelay)
+	j.running.Go(func() {
+		j.gather()
 		g.mu.Lock()
 		all := g.waiting
 		g.waiting = nil
@@ -105,7 +108,7 @@ func (g *gathered[T]) add(one T, running *sync.WaitGroup, send func([]T)) {
 }
 
 func (j *joiner) get(request keyRequest) {
-	j.gets.add(request, j.running, func(all []keyRequest) {
+	j.gets.add(request, j, func(all []keyRequest) {
 		for _, r := range all {
 			j.driver.getBatches.add(r)
 		}
@@ -115,7 +118,7 @@ func (j *joiner) get(request keyRequest) {
 
 func (j *joiner) scan(op *core.Op) core.Reply {
 	w := waitingOp{op, make(chan core.Reply, 1)}
-	j.scans.add(w, j.running, func(all []waitingOp) {
+	j.scans.add(w, j, func(all []waitingOp) {
 		for batch := range slices.Chunk(all, sizes.Limit(joinedScans, 2)) {
 			j.start(j.scansInFlight, batch, j.sendScans)
 		}
@@ -142,7 +145,7 @@ func (j *joiner) delay(op *core.Op) {
 func (j *joiner) txn(op *core.Op) core.Reply {
 	j.delay(op)
 	w := waitingOp{op, make(chan core.Reply, 1)}
-	j.txns.add(w, j.running, func(all []waitingOp) {
+	j.txns.add(w, j, func(all []waitingOp) {
 		for _, batch := range independent(all) {
 			j.start(j.txnsInFlight, batch, j.sendTxns)
 		}

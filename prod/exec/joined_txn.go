@@ -2,8 +2,10 @@ package exec
 
 import (
 	"slices"
+	"strings"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/internal/sizes"
 )
 
@@ -15,17 +17,18 @@ const joinedBytes = 256 << 10
 //
 // No two members name the same key, unless both do the same with it and that isShareable.
 //
-// The requests of retention, of teardown and of a star's deletions of empty streams wait 3 ms for each
-// other (prod/exec/joined.go). Up to 128 reads or 64 scans share a request. Independent transactions
-// are sent as one, with the compares and writes of all. If that conflicts or is refused, each half is
-// sent again. Any other outcome is that of every member. Transactions that only delete are kept apart,
-// because a full etcd accepts them. At a nearly full etcd, one that deletes refs waits once, before it
-// joins others.
+// The requests of retention, of teardown, of settle rewrites and of a star's deletions of empty streams
+// wait 3 ms for each other (prod/exec/joined.go). Up to 128 reads or 64 scans share a request.
+// Independent transactions are sent as one, with the compares and writes of all. If that conflicts or is
+// refused, each half is sent again. Any other outcome is that of every member. Transactions that only
+// delete are kept apart, because a full etcd accepts them. At a nearly full etcd, one that deletes refs
+// waits once, before it joins others.
 //
 // A shared revision is safe for each use of revisions:
 //
 //   - compares: A revision is compared only with that of the same key, and every write still raises it.
-//   - incarnations: They are the revisions of intents, which none of these transactions writes.
+//   - incarnations: They are the revisions of intents, and tell apart the objects of one stream. No two
+//     members write intents of the same stream.
 //   - the floor: A backup reads one revision, so it has all members or none. A reap-check is never
 //     older than the loss of its ref.
 //   - stamps: The gate adds copies and stamp to each member before they are joined, and holds each
@@ -35,7 +38,8 @@ const joinedBytes = 256 << 10
 type txnGroup struct {
 	members []waitingOp
 	uses    map[keyUse]core.Write
-	puts    bool // either all members put or none: a full etcd still takes deletes
+	intents []uint64 // the streams whose intents are put
+	puts    bool     // either all members put or none: a full etcd still takes deletes
 
 	compares, writes, bytes int
 }
@@ -57,6 +61,16 @@ func isShareable(w core.Write) bool {
 func isPut(w core.Write) bool { return w.Verb == core.VPut }
 
 func goesAlone(w core.Write) bool { return w.Verb == core.VDelRange || w.Verb == core.VPutLeased }
+
+// streamOfIntent returns the stream whose intent a write puts, if it puts one.
+func streamOfIntent(w core.Write) (stream uint64, ok bool) {
+	if !isPut(w) || !strings.HasPrefix(w.Version.Key, "due/orphan/") {
+		return 0, false
+	}
+	due, _ := keys.ParseDue(w.Version.Key) // Keys that do not parse count as one stream.
+	object, _ := keys.ParseSettled(due.Object)
+	return object.Stream, true
+}
 
 // independent divides transactions into batches that can each be sent as one.
 func independent(all []waitingOp) (batches [][]waitingOp) {
@@ -94,6 +108,9 @@ func (g *txnGroup) takes(txn []core.Write) bool {
 		if other, used := g.uses[use]; used && (other != w || !isShareable(w)) {
 			return false
 		}
+		if stream, ok := streamOfIntent(w); ok && slices.Contains(g.intents, stream) {
+			return false
+		}
 		bytes += len(use.key) + len(w.Val)
 	}
 	return bytes <= sizes.Limit(joinedBytes, 1<<10)
@@ -107,6 +124,9 @@ func (g *txnGroup) add(member waitingOp) {
 			continue
 		}
 		g.uses[use] = w
+		if stream, ok := streamOfIntent(w); ok {
+			g.intents = append(g.intents, stream)
+		}
 		g.bytes += len(use.key) + len(w.Val)
 		if use.compared {
 			g.compares++

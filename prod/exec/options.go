@@ -60,6 +60,9 @@ type Options struct {
 	// Joins selects the effects on the metastore that wait a moment to share requests: the work on many
 	// streams that no client waits for. They do not Pause. nil selects none.
 	Joins func(core.Path) bool
+	// Rewrites selects the effects of rewrites. Their transactions share requests too, and so do their scans
+	// while there is no Pause. nil selects none.
+	Rewrites func(core.Path) bool
 	// JoinedScans takes their scans in place of Meta, whose wrappers may hide a MultiScanner.
 	JoinedScans Metastore
 	// JoinedDelay is how long one of their transactions waits before it joins others; nil is no wait.

@@ -24,6 +24,9 @@ func TestSeedsOfJoinedRequests(t *testing.T) {
 		o := Options{Dials: core.SpecDials(), Meta: s, Stores: map[core.Store]ObjectStore{"a": nil}, Log: slog.New(slog.DiscardHandler)}
 		joins, delay := steptest.Pick(c, "joins", true, true, false), steptest.Pick(c, "delay", 0, time.Millisecond)
 		o.Joins, o.Widths.Gets = func(core.Path) bool { return joins }, c.Below("width", 2)
+		if steptest.Pick(c, "rewrites", false, true) {
+			o.Joins, o.Rewrites = nil, o.Joins
+		}
 		if delay > 0 {
 			o.JoinedDelay = func(ws []core.Write) time.Duration { return delay * time.Duration(len(ws)%3) }
 		}

@@ -19,6 +19,9 @@ func (r *machineRun) contextOf(e *core.Effect) context.Context {
 	if r.joined != nil && e.Op.IsMeta() && r.driver.options.Joins(e.Path) {
 		return r.joined
 	}
+	if joined := r.joinedRewrite(e); joined != nil {
+		return joined
+	}
 	if e.Op.Kind != core.KScan || r.driver.options.Pause == nil {
 		return r.ctx
 	}

@@ -41,6 +41,10 @@ func (d *Driver) sendRewrite(ctx context.Context, s *boundedStore, op *core.Op) 
 	if refusal, inTime := d.payForWrite(ctx, op, nil, 0); !inTime {
 		return refusal
 	}
+	if isSmallUpload(u.bytes) {
+		d.smallUploads.begin()
+		defer d.smallUploads.end()
+	}
 	began := time.Now()
 	reply := d.sendIntact(ctx, s, op)
 	switch took := time.Since(began); {

@@ -225,8 +225,9 @@ func (g *Gate) judge(op *core.Op, reply *core.Reply) (unlogged int64, trusted bo
 	return g.rules.Holds(op, reply), g.rules.Trusts(&g.Env.Dials, g.Now(), op)
 }
 
-// announcesPerPoll divides Dials.PollEvery: so long an announce waits for others, 40 ms by default.
-const announcesPerPoll = 125
+// announcesPerPoll divides Dials.PollEvery: so long an announce waits for others, 10 ms by default.
+// That is short, because the driver has already gathered those of small rewrites.
+const announcesPerPoll = 500
 
 // Hold returns a reply once a machine may see it, or Unknown.
 func (g *Gate) Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply {

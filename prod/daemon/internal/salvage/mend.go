@@ -31,9 +31,18 @@ type mender struct {
 	*Cluster
 	MendOptions
 	loss    *Loss
-	putBack map[string]bool           // sources that were put back after their ref had gone
-	lacking map[keys.Incarnation]bool // of objects that keep records without a copy
+	putBack map[string]bool // sources that were put back after their ref had gone
+	lacking map[origin]bool // of objects that keep records without a copy
 }
+
+// origin names an object together with the missing parts that have replaced it. Objects of different
+// streams may have the same incarnation.
+type origin struct {
+	stream uint64
+	inc    keys.Incarnation
+}
+
+func originOf(o keys.Settled) origin { return origin{o.Stream, o.Inc} }
 
 // Mend rebuilds the settled objects that have a row of damage/records, as far as their records have a
 // copy: in a rewritten slot, in a replaced object, or in the intact part of the object itself. It gives
@@ -52,7 +61,7 @@ func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 	}); err != nil || len(damaged) == 0 {
 		return err
 	}
-	m := mender{Cluster: c, MendOptions: o, loss: loss, putBack: map[string]bool{}, lacking: map[keys.Incarnation]bool{}}
+	m := mender{Cluster: c, MendOptions: o, loss: loss, putBack: map[string]bool{}, lacking: map[origin]bool{}}
 	targets, err := c.findTargets(ctx, func(object string) bool { return damaged[object] != nil })
 	for i := 0; i < len(targets) && err == nil; i++ {
 		err = m.mend(ctx, &targets[i], damaged[targets[i].object().Key()])
@@ -61,7 +70,7 @@ func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 		return err
 	}
 	for _, object := range slices.Sorted(maps.Keys(m.putBack)) { // Every entry has taken what these can give.
-		if name, _ := keys.ParseSettled(object); m.lacking[name.Inc] && !o.DropDamaged {
+		if name, _ := keys.ParseSettled(object); m.lacking[originOf(name)] && !o.DropDamaged {
 			loss.Kept = append(loss.Kept, object)
 			continue
 		}
@@ -90,7 +99,7 @@ func (m *mender) mend(ctx context.Context, t *target, damage *format.DamagedReco
 	r := layOut(t, chunks)
 	gaps := listGaps(&r, damage.Since)
 	if gaps != nil {
-		m.lacking[t.object().Inc] = true
+		m.lacking[originOf(t.object())] = true
 	}
 	// Records that are not listed as damaged may be readable, whatever one look at the object has said.
 	unlisted := slices.ContainsFunc(gaps, func(g format.Records) bool { return !damage.Covers(g.First, g.End) })
