@@ -28,12 +28,14 @@ type basin struct {
 
 // look reads a basin's row. If there is none, its revision is 0.
 func (s *Service) look(ctx context.Context, name string) (*basin, error) {
+	marks := s.marks.count.Load()
 	rows, err := s.Session.Get(ctx, keys.Basin(name))
 	if err != nil {
 		return nil, err
 	}
 	b := &basin{name: name, version: rows[0].Version}
 	if b.version.Rev == 0 {
+		s.marks.note(b, marks)
 		return b, nil
 	}
 	if b.row, err = format.DecodeBasin(rows[0].Val); err == nil {
@@ -43,6 +45,7 @@ func (s *Service) look(ctx context.Context, name string) (*basin, error) {
 		return nil, fmt.Errorf("row %s: %w", rows[0].Key, err)
 	}
 	b.config = normalized(b.config)
+	s.marks.note(b, marks)
 	return b, nil
 }
 
@@ -218,18 +221,20 @@ func (s *Service) ChangeBasin(ctx context.Context, name string, change func(s2.B
 // DeleteBasin marks a basin: from now on nothing is created in it. Its streams go one by one, and
 // then its row.
 func (s *Service) DeleteBasin(ctx context.Context, name string) error {
+	tried := false
 	_, err := s.edit(ctx, name, func(b *basin) (bool, error) {
 		if b.version.Rev == 0 {
 			return false, s2.Errorf(s2.CodeBasinNotFound, "there is no basin %s", name)
 		}
+		tried = true
 		fresh := b.row.DeletedAt == 0
 		if fresh {
 			b.row.DeletedAt = daemon.WallClock()
 		}
 		return fresh, nil
 	})
-	if err == nil {
-		s.marks.set(name, true)
+	if tried { // A write that has failed may have taken effect.
+		s.marks.mark(name)
 		select {
 		case s.marked <- struct{}{}:
 		default:

@@ -3,21 +3,23 @@ package streams
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"nova/internal/sizes"
+	"nova/prod/s2"
 )
 
-// basinMarks remembers which basins are being deleted. Their streams go one by one, and those that
+// basinMarks remembers which basins may be marked for deletion. Their streams go one by one, and those that
 // are left must not acknowledge appends meanwhile.
+//
+// Invariant: a mark is cleared only by a read that was sent after the mark was set.
 type basinMarks struct {
-	mu     sync.Mutex
-	basins map[string]basinMark
-}
+	count atomic.Uint64 // of the marks so far
 
-type basinMark struct {
-	marked bool
-	read   time.Time
+	mu     sync.Mutex
+	marked map[string]uint64    // the count at each basin's last mark
+	read   map[string]time.Time // when an append last had a basin's row read
 }
 
 const rememberedBasins = 1 << 14
@@ -27,43 +29,63 @@ const rememberedBasins = 1 << 14
 func (m *basinMarks) due(name string) (due, marked bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	last := m.basins[name]
-	if last.marked || time.Since(last.read) < knownFor {
-		return last.marked, last.marked
+	if marked = m.marked[name] != 0; marked || time.Since(m.read[name]) < knownFor {
+		return marked, marked
 	}
-	m.setLocked(name, false)
+	if m.read == nil || len(m.read) >= sizes.Limit(rememberedBasins, 2) {
+		m.read = map[string]time.Time{}
+	}
+	m.read[name] = time.Now()
 	return true, false
 }
 
-func (m *basinMarks) set(name string, marked bool) {
+func (m *basinMarks) mark(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.setLocked(name, marked)
-}
-
-func (m *basinMarks) setLocked(name string, marked bool) {
-	if m.basins == nil || len(m.basins) >= sizes.Limit(rememberedBasins, 2) {
-		m.basins = map[string]basinMark{}
+	if m.marked == nil {
+		m.marked = map[string]uint64{}
 	}
-	m.basins[name] = basinMark{marked, time.Now()}
+	if len(m.marked) >= rememberedBasins {
+		for victim := range m.marked { // Map order is random. Nearly all of them are long gone.
+			delete(m.marked, victim)
+			break
+		}
+	}
+	m.marked[name] = m.count.Add(1)
 }
 
-// refuseIfDeleting notices a deletion through this process at once, and any other within knownFor.
+// note takes the result of a read of a basin's row, and the count from before that was sent.
+func (m *basinMarks) note(b *basin, count uint64) {
+	if b.row.DeletedAt != 0 {
+		m.mark(b.name)
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.marked[b.name] <= count {
+		delete(m.marked, b.name)
+	}
+}
+
+// refuseIfDeleting notices at once a deletion that this process has tried or seen, and any other within knownFor.
+// While the row cannot be read, appends go on only if the process knows of no deletion.
 func (s *Service) refuseIfDeleting(ctx context.Context, name string) error {
-	due, seemedMarked := s.marks.due(name)
+	due, seemsMarked := s.marks.due(name)
 	if !due {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, knownFor)
+	within := knownFor
+	if seemsMarked { // Only an answer ends the refusals.
+		within = s.openTimeout()
+	}
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	b, err := s.look(ctx, name)
 	switch {
-	case err != nil: // The append reports a failing metastore.
-	case b.row.DeletedAt != 0:
-		s.marks.set(name, true)
+	case err != nil && seemsMarked:
+		return s2.Errorf(s2.CodeHotServer, "the basin %s may be deleted, and its row cannot be read, so nothing was appended: try again: %v", name, err)
+	case err == nil && b.row.DeletedAt != 0:
 		return b.stands()
-	case seemedMarked:
-		s.marks.set(name, false)
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 
 type modelBasin struct {
 	exists, deleting  bool
+	allKnow           bool // each server has deleted it, or has seen that
 	config            s2.BasinConfig
 	request, closedBy string
 	streams           map[string]*modelStream
@@ -198,7 +199,14 @@ func (s *seed) deleteBasin() {
 	q.refuse(!b.exists, s2.CodeBasinNotFound)
 	if q.send() {
 		b.deleting = true
+		if s.either("the other server is asked") {
+			_, err := s.services[1-q.server].BasinConfig(s.Context(), s.at.Basin)
+			b.allKnow = b.allKnow || said(err) == s2.CodeBasinDeletionPending
+		}
 		time.Sleep(spreads)
+		if s.either("an append follows") {
+			s.append()
+		}
 	}
 }
 

@@ -71,7 +71,7 @@ func (q *question) appends(m *modelStream, bodies []string, percent int64) bool 
 	b, _ := q.current()
 	q.needsBasin(b)
 	q.refuse(q.percent > percent, s2.CodeRateLimited)
-	q.calm = b.deleting // A server that cannot read the basin goes on appending.
+	q.calm = b.deleting && !b.allKnow // A server that knows of no deletion goes on appending while it cannot read the basin.
 	q.tookHold = func() bool {
 		info, exists := q.stored()
 		if !exists {

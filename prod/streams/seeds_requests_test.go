@@ -39,6 +39,7 @@ type question struct {
 	tookHold func() bool // for a request that must not be repeated then
 
 	repeated bool
+	server   int // of the last try
 	answer   *httptest.ResponseRecorder
 }
 
@@ -141,7 +142,8 @@ func (q *question) try(ctx context.Context) {
 		r.ContentLength = -1
 	}
 	began := time.Now()
-	q.answer = record(q.handlers[q.Below("server", 2)], r)
+	q.server = q.Below("server", 2)
+	q.answer = record(q.handlers[q.server], r)
 	q.longestTry = max(q.longestTry, time.Since(began))
 	if q.method == "GET" && ctx.Err() != nil { // Nobody is left to see that the answer breaks off.
 		q.answer.Code = brokenOff
