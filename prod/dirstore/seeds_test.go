@@ -57,13 +57,14 @@ func firstViolation(t *testing.T, seeds uint64, omitted string, places map[strin
 
 // run is one seed.
 type run struct {
-	disk      *memfs.Disk // too small for a ballast
-	random    *rand.Rand
-	omitted   string
-	trace     func(call string)
-	server    *memfs.Process
-	ofCluster int  // so many first requests are about the only object that is replaced
-	calm      bool // calls neither wait nor fail
+	disk       *memfs.Disk // too small for a ballast
+	random     *rand.Rand
+	omitted    string
+	trace      func(call string)
+	server     *memfs.Process
+	ofCluster  int  // so many first requests are about the only object that is replaced
+	overtaking int  // one call in so many is not the newest
+	calm       bool // calls neither wait nor fail
 
 	mu       sync.Mutex
 	places   map[string]bool
@@ -87,9 +88,10 @@ type systemCall struct {
 // object is what was asked and answered about a key. As in a cluster, no create follows its deletion.
 type object struct {
 	key      string
-	written  int // the last version that was sent; only the cluster's object has several
-	answered int // the last that an answer has shown; 0: none
-	writing  int // requests
+	written  int      // versions that were sent; only the cluster's object has several
+	named    []string // their bytes, in the order in which they got the name
+	answered int      // the last of those that an answer has shown, from 1; 0: none
+	writing  int      // requests
 	doomed   bool
 	gone     bool // by an answer of the server
 }
@@ -99,7 +101,8 @@ func (o *object) bytes(version int) string { return fmt.Sprintf("%s has version 
 func (r *run) live() {
 	r.objects = []*object{{key: "id/nova/cluster"}}
 	faulty := r.random.IntN(2) == 0
-	r.ofCluster = r.random.IntN(2) * 16
+	r.ofCluster, r.overtaking = [...]int{0, 0, 16, 64}[r.random.IntN(4)], [...]int{6, 6, 2}[r.random.IntN(3)]
+	r.disk.Changed = r.noteName
 	for move := 0; move < movesOfASeed && r.broken == ""; move++ {
 		switch n := r.random.IntN(400); {
 		case r.server == nil || r.server.Ended():
@@ -130,6 +133,17 @@ func (r *run) live() {
 	}
 }
 
+// noteName takes a change of the disk.
+func (r *run) noteName(path, bytes string, exists bool) {
+	r.locked(func() {
+		for _, o := range r.objects {
+			if exists && path == "/data/local/"+o.key && !slices.Contains(o.named, bytes) {
+				o.named = append(o.named, bytes)
+			}
+		}
+	})
+}
+
 // settle waits until every request waits. Those that a deletion has held up arrive in any order.
 func (r *run) settle() {
 	synctest.Wait()
@@ -142,7 +156,7 @@ func (r *run) newest() *systemCall { return r.waiting[len(r.waiting)-1] }
 // proceed lets a call go on, mostly the newest: so one request overtakes another.
 func (r *run) proceed(failsSync bool) {
 	i := len(r.waiting) - 1
-	if r.random.IntN(6) == 0 {
+	if r.random.IntN(r.overtaking) == 0 {
 		i = r.random.IntN(len(r.waiting))
 	}
 	call := r.waiting[i]
@@ -211,7 +225,7 @@ func (r *run) request() {
 	}
 	var do func() (answer func())
 	switch isCluster := o == r.objects[0]; {
-	case kind < 3 && !o.doomed && (!isCluster || o.writing == 0):
+	case kind < 3 && !o.doomed:
 		do = r.write(s, o, isCluster)
 	case kind < 5:
 		do = r.read(s, o, s == owner.Store)
@@ -258,7 +272,7 @@ func (r *run) write(s *Store, o *object, replaces bool) func() func() {
 		}
 		return func() {
 			if stored {
-				o.answered = max(o.answered, version)
+				o.answered = max(o.answered, r.versionOf(o, o.bytes(version)))
 			}
 		}
 	}
@@ -292,15 +306,13 @@ func (r *run) list(s *Store, o *object, isServer bool) func() func() {
 	}
 }
 
-// versionOf requires that some bytes are a whole version of an object.
+// versionOf requires that some bytes are a whole version of an object, and returns its place in named.
 func (r *run) versionOf(o *object, bytes string) int {
-	for version := o.written; version > 0; version-- {
-		if bytes == o.bytes(version) {
-			return version
-		}
+	i := slices.Index(o.named, bytes)
+	if i < 0 || !strings.HasSuffix(bytes, ".") {
+		r.broken = fmt.Sprintf("%s may have the bytes %q", o.key, bytes)
 	}
-	r.broken = fmt.Sprintf("%s may have the bytes %q", o.key, bytes)
-	return o.written
+	return i + 1
 }
 
 // judge compares the answers so far with all that a power cut may leave.

@@ -58,28 +58,38 @@ func (s *Store) Replace(key string, body *exec.Body) error {
 		return err
 	}
 	return s.withTemporary(body, func(temporary string) error {
-		if err := s.prepareToReplace(path); err != nil {
-			return err
+		err := s.inFolder(filepath.Dir(path), func() error { return s.fs.Link(temporary, path) })
+		if errors.Is(err, fs.ErrExist) {
+			return s.renameOver(path, temporary)
 		}
-		second := temporary + "-renamed" // The file must have two links until it is durable.
-		if err := s.fs.Link(temporary, second); err != nil {
-			return err
-		}
-		if err := s.inFolder(filepath.Dir(path), func() error { return s.fs.Rename(second, path) }); err != nil {
+		if err != nil {
 			return err
 		}
 		return s.syncNewName(path, temporary)
 	})
 }
 
-// prepareToReplace syncs the name of a file whose writer has not finished. The rename takes one of its two links,
-// so a reader that has it open would take it for durable.
-func (s *Store) prepareToReplace(path string) error {
-	info, err := s.fs.Stat(path)
-	if err == nil && info.Mode().IsRegular() {
-		err = s.makeDurable(path, info)
+// renameOver gives a temporary file a name that exists. The old file loses a link by that, and a reader that has
+// it open takes a file with one link for durable. So a name from a link is synced first, and a file that gets its
+// name by a rename has a spare link until it is durable, which covers any number of replacers.
+func (s *Store) renameOver(path, temporary string) error {
+	spare, renamed := temporary+"-spare", temporary+"-renamed" // After a failure, a sweep removes them.
+	if err := s.syncName(path); err != nil {
+		return err
 	}
-	return unlessMissing(err)
+	for _, name := range []string{spare, renamed} {
+		if err := s.fs.Link(temporary, name); err != nil {
+			return err
+		}
+	}
+	if err := s.inFolder(filepath.Dir(path), func() error { return s.fs.Rename(renamed, path) }); err != nil {
+		return err
+	}
+	if err := s.syncNewName(path, temporary); err != nil {
+		return err
+	}
+	_ = s.fs.Unlink(spare) // A sweep removes it otherwise.
+	return nil
 }
 
 // errUnsynced keeps a temporary file, whose link tells readers to sync.
