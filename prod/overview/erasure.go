@@ -67,8 +67,10 @@ func (o *Overview) readOutlook(ctx context.Context) (*outlook, error) {
 
 func (o *Overview) tellDelays(e *Explanation, all *outlook, gone erasure.Estimate) {
 	lines := slices.Clone(gone.Delays)
-	for _, h := range all.holds {
-		lines = append(lines, o.holdLine(h))
+	if !gone.Begun {
+		for _, h := range all.holds {
+			lines = append(lines, o.holdLine(h))
+		}
 	}
 	for _, line := range lines {
 		if !slices.Contains(e.Facts, Fact{Text: line}) {
@@ -192,13 +194,20 @@ func (o *Overview) remainsInSlots(ctx context.Context, all *outlook, writtenBy c
 		if !isOld(c.trim.Trimmed) {
 			continue
 		}
-		if c.trim.Trimmed == c.trim.Rewritten {
+		begun := c.trim.RewrittenAt == format.DeletionBegun
+		switch {
+		case c.trim.Trimmed == c.trim.Rewritten:
 			note(all.Slots(all.Now))
-		} else if isOld(c.trim.Rewritten) {
-			note(all.Gone(c.trim.RewrittenAt+all.Window, 1))
-		} else {
+		case !isOld(c.trim.Rewritten) && begun:
+			note(all.Begun())
+			continue
+		case !isOld(c.trim.Rewritten):
 			note(all.Gone(c.trim.RewrittenAt+all.Window, 0))
 			continue
+		case begun: // The next round follows at once.
+			note(all.Gone(max(all.Now, all.PausedUntil)+all.Window, 0))
+		default:
+			note(all.Gone(c.trim.RewrittenAt+all.Window, 1))
 		}
 		from, end := keys.ChainBatchesRange(keys.ShardOfChain(id.star, id.epoch, o.Dials.Shards), id.star, id.epoch)
 		_, err := o.Rows(ctx, 0, from, end, func(r core.Row) error {

@@ -97,3 +97,21 @@ func TestStatusShowsUnfinishedRecoveries(t *testing.T) {
 		b.why(b.open(), "b/n", "is closed to clients")
 	})
 }
+
+func TestAHoldDoesNotStopADeletionThatHasBegun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		b.hold(time.Hour)
+		for _, rewrittenAt := range []core.Ms{daemon.WallClock(), format.DeletionBegun} {
+			b.put(core.Put(keys.ChainHead("star", 1), format.ChainHead{State: format.ChainSettled, Checkpoint: 2, Cut: 2}.Encode()),
+				core.Put(keys.ChainTrim("star", 1), format.ChainTrim{Trimmed: 1, Rewritten: 2, RewrittenAt: rewrittenAt}.Encode()))
+			var e Explanation
+			_, err := b.open().tellRemains(b.ctx, &e, deadRecords{writtenBy: daemon.WallClock()})
+			b.must(err)
+			begun := rewrittenAt == format.DeletionBegun
+			if strings.Contains(text(&e), "hold") == begun || (e.Facts[0].At <= daemon.WallClock()) != begun {
+				t.Errorf("the deletion has begun: %t\n%s", begun, text(&e))
+			}
+		}
+	})
+}

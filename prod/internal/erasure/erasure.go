@@ -46,35 +46,62 @@ func Of(d *core.Dials, list *backup.List, now core.Ms) Outlook {
 type Estimate struct {
 	At      core.Ms
 	Stalled bool     // At is only the earliest time
+	Begun   bool     // the deletion has begun, so no hold delays it
 	Delays  []string // each with its remedy
 }
 
 // lateBackups is after how many intervals without a backup they count as failing. Slow ones take six.
 const lateBackups = 8
 
+// backupWait is for how long after its window a deletion may wait for the backups. The first backup that knows
+// of it comes within one interval, and counts once a later one is a whole window younger. That takes up to another
+// interval, unless the window is two of them, as by default.
+func (o *Outlook) backupWait() core.Ms {
+	if rest := 2*o.BackupEvery - o.Window; rest >= 0 {
+		return o.BackupEvery + min(rest, o.BackupEvery)
+	}
+	return 2 * o.BackupEvery
+}
+
 // Gone estimates the end of bytes whose duty deletes at a time. Slots go in rounds, so they may have to wait
-// for some further rounds of one window each. Every round also waits for a backup.
+// for some further rounds of one window each. Every round also waits for backups.
 func (o *Outlook) Gone(due core.Ms, rounds int) Estimate {
-	e := Estimate{At: max(due+o.BackupEvery, o.Now), Stalled: len(o.Stalls) > 0}
-	delay := func(format string, args ...any) { e.Delays = append(e.Delays, fmt.Sprintf(format, args...)) }
+	e := Estimate{At: max(due+o.backupWait(), o.Now)}
 	if usual := core.SpecDials().ReadGrace; o.Window > usual {
-		delay("the undo window of %s keeps dead bytes for up to twice that time: a restart with a lower --undo-window frees them sooner",
+		e.delay("the undo window of %s keeps dead bytes for up to twice that time: a restart with a lower --undo-window frees them sooner",
 			human.Span(time.Duration(o.Window)*time.Millisecond))
 	}
 	if o.HeldUntil > due {
 		e.At = max(e.At, o.HeldUntil+o.BackupEvery)
-		delay("the hold of a recovery stops deletion until %s, or while that runs: nova status says how to end it", instant(o.HeldUntil))
-	}
-	if o.PausedUntil > max(due, o.Now) {
-		e.At = max(e.At, o.PausedUntil)
-		delay("deletion is paused until %s: nova resume all ends that", instant(o.PausedUntil))
+		e.delay("the hold of a recovery stops deletion until %s, or while that runs: nova status says how to end it", instant(o.HeldUntil))
 	}
 	if o.NewestBackup != 0 && o.Now-o.NewestBackup > lateBackups*o.BackupEvery {
 		e.Stalled = true
-		delay("deletion waits for backups of the metastore, and the last began at %s: nova backup now takes one", instant(o.NewestBackup))
+		e.delay("deletion waits for backups of the metastore, and the last began at %s: nova backup now takes one", instant(o.NewestBackup))
 	}
-	e.At, e.Delays = e.At+core.Ms(rounds)*(o.Window+o.BackupEvery), append(e.Delays, o.Stalls...)
+	o.awaitDuty(&e, due)
+	e.At += core.Ms(rounds) * (o.Window + o.backupWait())
 	return e
+}
+
+// Begun estimates the end of slots whose deletion has begun. They wait for no window, backup or hold any more.
+func (o *Outlook) Begun() Estimate {
+	e := Estimate{At: o.Now, Begun: true}
+	o.awaitDuty(&e, o.Now)
+	return e
+}
+
+// awaitDuty adds what keeps a duty from running at a time.
+func (o *Outlook) awaitDuty(e *Estimate, due core.Ms) {
+	if o.PausedUntil > max(due, o.Now) {
+		e.At = max(e.At, o.PausedUntil)
+		e.delay("deletion is paused until %s: nova resume all ends that", instant(o.PausedUntil))
+	}
+	e.Stalled, e.Delays = e.Stalled || len(o.Stalls) > 0, append(e.Delays, o.Stalls...)
+}
+
+func (e *Estimate) delay(format string, args ...any) {
+	e.Delays = append(e.Delays, fmt.Sprintf(format, args...))
 }
 
 // Slots estimates the end of slots that are rewritten at a time.

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/keys"
@@ -29,4 +31,40 @@ func TestAFullDiskIsToldItsTimeAndItsCause(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Backups come at drawn times, under a drawn window and hold. Their floor, which the duties ask, passes a dead
+// row by the estimated time, and not long before it.
+func TestAnEstimateFollowsTheFloor(t *testing.T) {
+	const minute, drift = core.Ms(60_000), 5000 // by which a backup may follow its interval
+	rapid.Check(t, func(t *rapid.T) {
+		draw := func(label string, least, most core.Ms) core.Ms {
+			return core.Ms(rapid.Int64Range(int64(least), int64(most)).Draw(t, label))
+		}
+		d := core.Dials{BackupEvery: rapid.SampledFrom([]core.Ms{5, 1, 7, 30}).Draw(t, "interval") * minute}
+		d.ReadGrace = rapid.SampledFrom([]core.Ms{10, 11, 60, 600}).Draw(t, "window") * minute
+		var list backup.List
+		step := d.BackupEvery + draw("drift", 0, drift)
+		backUp := func() core.Ms {
+			n := int64(len(list.Backups) + 1)
+			list.Backups = append([]keys.Backup{{Generation: 1, Rev: n, Began: core.Ms(n) * step}}, list.Backups...)
+			return list.Backups[0].Began
+		}
+		for range 3 {
+			backUp()
+		}
+		before := list.Backups[0]
+		died := before.Began + draw("dies after", 1, step)
+		if lasts := rapid.SampledFrom([]core.Ms{0, 0, 15, 60}).Draw(t, "hold") * minute; lasts > 0 {
+			list.Holds = []keys.Hold{{Backup: before, Until: died + lasts, Confirmed: true}}
+		}
+		o := Of(&d, &list, died)
+		estimate, deleted := o.Gone(died+d.ReadGrace, 0).At, died+d.ReadGrace
+		for list.FloorWithin(1, d.ReadGrace) <= before.Rev {
+			deleted = max(deleted, backUp())
+		}
+		if estimate < deleted || estimate > deleted+2*step {
+			t.Fatalf("the bytes go %d ms after their death, and the estimate is %d ms", deleted-died, estimate-died)
+		}
+	})
 }
