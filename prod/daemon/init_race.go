@@ -27,7 +27,7 @@ const (
 func (i *initialization) checkAlone(ctx context.Context, s *s3store.Store, own format.Cluster) error {
 	for range rivalChecks {
 		all, err := s.Clusters(ctx)
-		if err != nil || i.Beside || len(all) <= 1 {
+		if err != nil || i.Beside || !slices.ContainsFunc(all, func(c format.Cluster) bool { return c.ID != own.ID }) {
 			return err
 		}
 		if slices.ContainsFunc(all, func(c format.Cluster) bool { return c.ID < own.ID }) {
@@ -43,13 +43,12 @@ func (i *initialization) checkAlone(ctx context.Context, s *s3store.Store, own f
 // the row is from an old snapshot, and nothing is removed.
 func (i *initialization) withdraw(ctx context.Context, meta exec.Session, own format.Membership, row core.Version) error {
 	var stores []*s3store.Store
-	object := own.ID + "/" + identityKey
 	for _, b := range i.buckets() {
 		s, err := i.endpoint.Store(core.Store(b.Name), b)
 		if err != nil {
 			return err
 		}
-		if bare, err := isBare(ctx, s, own.ID); !bare {
+		if onlyObject, err := isBare(ctx, s, own.ID); !onlyObject {
 			return err
 		}
 		stores = append(stores, s)
@@ -59,23 +58,28 @@ func (i *initialization) withdraw(ctx context.Context, meta exec.Session, own fo
 		if m, _, unread := readMembership(ctx, meta); unread != nil || m.ID == own.ID {
 			return errors.Join(err, unread)
 		}
-		err = nil
 	}
+	return errors.Join(deleteIdentity(ctx, stores, own.Cluster), keepIfAdopted(i.whole, stores, own))
+}
+
+// deleteIdentity removes a cluster of which the buckets have nothing else. keepIfAdopted must follow.
+func deleteIdentity(ctx context.Context, stores []*s3store.Store, c format.Cluster) (err error) {
+	object := c.ID + "/" + identityKey
 	for _, s := range stores {
 		if _, failed := s.Delete(ctx, []string{object}); failed != nil {
 			err = errors.Join(err, fmt.Errorf("the unused object %s stays in bucket %s, and can be deleted: %w", object, s.Bucket(), failed))
 		}
 	}
-	return errors.Join(err, keepIfAdopted(i.whole, stores, own))
+	return err
 }
 
 // keepIfAdopted writes a withdrawn cluster's objects again if a takeover has begun to finish it meanwhile. That writes
 // its generation and then reads the cluster's object, so it serves only if its generation has preceded the deletes.
 func keepIfAdopted(ctx context.Context, stores []*s3store.Store, m format.Membership) (err error) {
 	adopted := slices.ContainsFunc(stores, func(s *s3store.Store) bool {
-		bare, unlisted := isBare(ctx, s, m.ID)
+		onlyObject, unlisted := isBare(ctx, s, m.ID)
 		err = errors.Join(err, unlisted)
-		return !bare && unlisted == nil
+		return !onlyObject && unlisted == nil
 	})
 	if adopted {
 		for _, s := range stores {
@@ -97,22 +101,49 @@ func isBare(ctx context.Context, s *s3store.Store, id string) (bool, error) {
 	return page.Outcome == core.OK && !slices.ContainsFunc(page.Items, func(item core.Item) bool { return item.Key != id+"/"+identityKey }), err
 }
 
-// withoutLosers leaves out the clusters of first starts that were killed before they could withdraw. If no
-// cluster has more than its object, the one with the lowest id stays.
-func withoutLosers(ctx context.Context, stores []*s3store.Store, all []format.Cluster) (left []format.Cluster, _ error) {
-	for _, c := range all {
-		for _, s := range stores {
-			bare, err := isBare(ctx, s, c.ID)
-			if err != nil {
-				return nil, err
-			} else if !bare {
-				left = append(left, c)
-				break
-			}
+// stage is how far a cluster has come in some buckets.
+type stage int
+
+const (
+	stageWithdrawn stage = iota // its object is gone, and a start has left something in its folder
+	stageBare                   // they have only its object
+	stageBegun                  // a start has written more, and no process has served it
+	stageUsed
+)
+
+func stageOf(ctx context.Context, stores []*s3store.Store, c format.Cluster) (stage, error) {
+	furthest := stageBare
+	for _, s := range stores {
+		if onlyObject, err := isBare(ctx, s, c.ID); err != nil {
+			return stageUsed, err
+		} else if onlyObject {
+			continue
 		}
+		if isUsed, err := wasUsed(ctx, s, c.ID); isUsed {
+			return stageUsed, err
+		}
+		furthest = stageBegun
 	}
-	if len(left) == 0 {
-		left = append(left, slices.MinFunc(all, func(a, b format.Cluster) int { return strings.Compare(a.ID, b.ID) }))
+	if c == s3store.Unidentified(c.ID) {
+		return stageWithdrawn, nil
 	}
-	return left, nil
+	return furthest, nil
+}
+
+// withoutLosers leaves out the clusters of first starts that have lost, and could not withdraw. If no cluster
+// was used, one stays: of those that have come furthest, that with the lowest id.
+func withoutLosers(ctx context.Context, stores []*s3store.Store, all []format.Cluster) ([]format.Cluster, error) {
+	var byStage [stageUsed + 1][]format.Cluster
+	furthest := stageWithdrawn
+	for _, c := range all {
+		at, err := stageOf(ctx, stores, c)
+		if err != nil {
+			return nil, err
+		}
+		byStage[at], furthest = append(byStage[at], c), max(furthest, at)
+	}
+	if furthest == stageUsed {
+		return byStage[stageUsed], nil
+	}
+	return []format.Cluster{slices.MinFunc(byStage[furthest], func(a, b format.Cluster) int { return strings.Compare(a.ID, b.ID) })}, nil
 }

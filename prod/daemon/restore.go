@@ -63,6 +63,11 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	if err == nil && !replaces && (o.RefuseAlive || o.CheckOnly) {
 		err = r.lookFirst(ctx, cl, &o)
 	}
+	if err == nil && o.NewCluster != "" && !o.CheckOnly {
+		var release func()
+		release, err = r.reserveUnfinished(ctx, &given, o.Cluster != "")
+		defer release()
+	}
 	if err == nil && o.Serves {
 		err = r.probeForServer(ctx, given, cl, &o)
 	}

@@ -208,5 +208,5 @@ func (f failedRead) Unwrap() error { return f.error }
 // IsTransient reports whether Init, Open, Restore or a Contender has failed for a cause that is known to pass.
 func IsTransient(err error) bool {
 	return errors.Is(err, errStoreUnavailable) || errors.Is(err, errRestoreReconnected) || errors.Is(err, errOpposed) || errors.Is(err, errOvertaken) ||
-		errors.Is(err, gate.ErrReconnected) || errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(failedRead))
+		errors.Is(err, errRivalStart) || errors.Is(err, gate.ErrReconnected) || errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(failedRead))
 }

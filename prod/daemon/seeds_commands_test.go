@@ -220,8 +220,10 @@ func (s *clusterSeed) must(err error) {
 	s.expect(err == nil, "%v", err)
 }
 
-// below draws evenly. Rapid's integers favour the ends, and would rarely put a fault into the middle of a command.
-func (s *clusterSeed) below(label string, n int) int {
+func (s *clusterSeed) below(label string, n int) int { return evenlyBelow(s.Case, label, n) }
+
+// evenlyBelow draws evenly. Rapid's integers favour the ends, and would rarely put a fault into the middle of a command.
+func evenlyBelow(c *steptest.Case, label string, n int) int {
 	return rapid.Map(twelveBits, func(bits []bool) (sum int) {
 		for i, bit := range bits {
 			if bit {
@@ -229,7 +231,7 @@ func (s *clusterSeed) below(label string, n int) int {
 			}
 		}
 		return sum * n >> len(bits)
-	}).Draw(s.T, label)
+	}).Draw(c.T, label)
 }
 
 var twelveBits = rapid.SliceOfN(rapid.Bool(), 12, 12)

@@ -22,7 +22,7 @@ Each start of ~nova serve~ [compares the metastore with the bucket](../serve.md#
 const aboutAsking = `
 - With ~--restore~, a cluster that ~--cluster~ names is never created, and a metastore that holds another is refused. An unattended server also creates none after it has served another, and waits for a standby's promotion.
 - An unattended server that has served waits where a new one would refuse.
-- Of two first starts on one bucket with different metastores, one makes the cluster. If a first start is interrupted, the next finishes it: on the same metastore, or on another as a restore.
+- Of several first starts on one bucket with different metastores, one makes the cluster. If a first start is interrupted, the next finishes it: on the same metastore, or on another as a restore.
 - Outdated rows are discarded only after a trial restore has found nothing missing. Otherwise [repair the bucket](../losses.md), or restore into an empty metastore with ~--accept-loss~. Remove that flag and ~--lost-bucket~ afterwards, or a later start would apply them again.
 
 ## Asking who runs
