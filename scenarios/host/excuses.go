@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"nova/core/keys"
+	"nova/prod/daemon"
+	"nova/prod/mirror"
 	"nova/prod/s2"
 )
 
@@ -37,13 +39,13 @@ var (
 	sentElsewhere   = accepting("a request ends because a star stops")
 	cutLines        = accepting("lines end undecided because their star stops")
 	changedStream   = accepting("a request ends because a stream was deleted or has changed its class")
-	notCreated      = accepting("the first use of a deleted stream's name creates none")
+	notCreated      = accepting("a first use creates no stream, because it meets the deletion of one")
 	lateRecords     = accepting("a follower gets records or its end at the wrong time")
-	lateWrite       = accepting("a setting is written after its request was answered")
+	lateWrite       = accepting("a setting is written after its request has ended")
 	oldSettings     = accepting("an append follows outdated settings")
 	oldRows         = accepting("an answer may be from the rows of a lost metastore")
 	oldEnd          = accepting("a list of the first release has a stream's end by its refs")
-	lateLapse       = accepting("a request outlives its token for a while")
+	lateLapse       = accepting("a request outlives its token while a star is frozen")
 	failedCommand   = accepting("a command, a declaration or the Go client fails")
 	disorderlyEnd   = accepting("a process does not end in good order")
 	refusedStore    = accepting("a process refuses its metastore")
@@ -159,8 +161,50 @@ func (x *exchange) isEndedBy(i *injection) bool {
 	return i.fault == starRestarted
 }
 
-// isDisturbedBy reports whether the request's name has lost a stream, of which a star learns only at its next
-// use. A star that hands one stream over to another class interrupts all of its streams.
+// isDisturbedBy reports whether a star may still have taken the request's name for that of a deleted stream. A star
+// that hands one stream over to another class interrupts all of its streams.
 func (x *exchange) isDisturbedBy(i *injection) bool {
-	return i.fault == streamDeleted && i.touched == keys.Name(x.basin, x.name) || i.fault == classChanged
+	if i.fault == classChanged {
+		return i.lasts(x.began.Add(-outageAftermath))
+	}
+	return i.fault == streamDeleted && i.touched == keys.Name(x.basin, x.name) && i.lasts(x.began)
+}
+
+// mayFailCommand reports whether a fault explains the error of a command's run, which has just ended. Some run of
+// that name must have seen the fault, unless it is one that fits the servers which the command uses.
+func (l *faultLog) mayFailCommand(name string, began time.Time, err error, ofServers func(*injection) bool) bool {
+	return l.excuses(failedCommand, since(began), func(i *injection) bool {
+		if isFinding(err) {
+			return i.misleads(name)
+		}
+		hinders := (i.isFailure() || i.fault == landedLate) && i.fault != pageCut
+		seen := i.seenByAll || (i.isSeenBy(name) && i.lasts(began.Add(-outageAftermath)))
+		return (hinders && seen) || ofServers(i)
+	})
+}
+
+// usesNoServer is for a command that needs only the stores.
+func usesNoServer(*injection) bool { return false }
+
+func (i *injection) isSeenBy(name string) bool {
+	return slices.ContainsFunc(i.seenBy, func(p *process) bool { return p != nil && p.name == name })
+}
+
+// misleads reports whether a fault can show a command something that is missing or damaged.
+func (i *injection) misleads(name string) bool {
+	return of(objectsLost, metastoreLost, storeEmpty, powerCut)(i) || (i.fault == bodyDamaged && i.isSeenBy(name))
+}
+
+// isFinding reports whether an error says something about the cluster's data. A request that has merely failed is
+// no reason to say that.
+func isFinding(err error) bool {
+	if err == nil {
+		return false
+	}
+	if refusal, ok := errors.AsType[*s2.Error](err); ok {
+		return !refusal.Retryable()
+	}
+	says := func(words string) bool { return strings.Contains(err.Error(), words) }
+	lost := errors.Is(err, mirror.ErrLoss) && !says("that may be no loss")
+	return lost || says("is left as it is") || says("has vanished from") || errors.Is(err, daemon.ErrSetBack)
 }

@@ -54,6 +54,11 @@ func (l *faultLog) note(f fault, p *process, touched string, d time.Duration) *i
 	return l.add(&injection{fault: f, touched: touched, seenBy: []*process{p}, over: time.Now().Add(d)})
 }
 
+// noteForAll is note for a fault that any process may see.
+func (l *faultLog) noteForAll(f fault, touched string, d time.Duration) {
+	l.add(&injection{fault: f, touched: touched, seenByAll: true, over: time.Now().Add(d)})
+}
+
 // open enters a fault that any process may see until end is called.
 func (l *faultLog) open(f fault, touched string) (end func()) {
 	i := l.add(&injection{fault: f, touched: touched, seenByAll: true})

@@ -30,10 +30,11 @@ type ledger struct {
 	backups      []landedBackup
 	slots        int // replicas that were written with records
 	doomedBasins map[string]bool
-	encrypted    bool               // see shape
-	edits        map[string][]*edit // by the key of a name or a basin
-	nonces       map[string][]byte  // the record that each has encrypted
-	drawn        map[string]bool    // see noteDrawn
+	encrypted    bool                    // see shape
+	edits        map[string][]*edit      // by the key of a name or a basin
+	nonces       map[string][]byte       // the record that each has encrypted
+	drawn        map[string]bool         // see noteDrawn
+	misplaced    map[uint64]misplacement // by stream; nil: no stream of the run is handed over to another class
 }
 
 // sentBatch is a batch that a client has sent once. A line is a batch of one record.
@@ -125,6 +126,7 @@ func (l *ledger) changed(c *world.Change) {
 	l.catalog.changed(c)
 	if c.Kind == world.RowPut {
 		l.noteStreamRow(c)
+		l.noteMisplaced(c)
 	}
 	if l.encrypted {
 		l.judgeSecrecy(c)
@@ -139,7 +141,7 @@ func (l *ledger) changed(c *world.Change) {
 			l.asks(law.Ask{Stream: version{val: c.Val}.streamID(), Delete: true})
 		}
 	case c.Kind == world.RowDel && strings.HasPrefix(c.Key, "name/"):
-		l.faults.open(streamDeleted, c.Key)
+		l.faults.noteForAll(streamDeleted, c.Key, followsWithin*time.Millisecond)
 	case c.Kind == world.RowPut:
 		l.noteAbsorb(c.Key, c.Val)
 	case c.Kind == world.ObjectPut && strings.HasPrefix(c.Key, "chain/"):

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -226,7 +227,7 @@ func (m *mirrored) copyAndJudge(ctx context.Context, p *process, acceptLoss bool
 	result, err := m.copy(ctx, p, acceptLoss)
 	r.s.locked(func() {
 		hindered := ctx.Err() != nil || m.rivals || wasFull || m.harms > harms
-		if err != nil && !r.net.allows(hinderedCopy, hindered) && !r.net.excuses(failedCommand, since(began), (*injection).isFailure) {
+		if err != nil && !r.net.allows(hinderedCopy, hindered) && !r.net.mayFailCommand(p.name, began, err, gapsChains(err)) {
 			r.s.say("nothing is wrong, and no copy is made: " + err.Error())
 		}
 		if err == nil {
@@ -234,7 +235,10 @@ func (m *mirrored) copyAndJudge(ctx context.Context, p *process, acceptLoss bool
 				m.mended = max(m.mended, harms)
 			}
 		}
-		if result.Lossy || result.Mended > 0 && m.harms == 0 && !r.net.excuses(failedCommand, since(began), (*injection).isFailure) {
+		misled := func(i *injection) bool { // A late deletion by an earlier run looks like damage too.
+			return i.misleads(p.name) || (of(landedLate, slowRequest)(i) && i.isSeenBy(p.name))
+		}
+		if result.Lossy || (result.Mended > 0 && m.harms == 0 && !r.net.excuses(failedCommand, since(began), misled)) {
 			r.s.say(fmt.Sprintf("nothing is lost or damaged, and a copy reports %+v", result))
 		}
 		if m.promised >= 0 && m.mended == m.harms && m.isDamaged() {
@@ -242,4 +246,12 @@ func (m *mirrored) copyAndJudge(ctx context.Context, p *process, acceptLoss bool
 		}
 	})
 	return result, err
+}
+
+// gapsChains picks the faults of stars, if a copy has failed at a gap that they can leave in an open chain.
+func gapsChains(err error) func(*injection) bool {
+	if errors.Is(err, mirror.ErrLoss) {
+		return (*injection).hindersStars
+	}
+	return usesNoServer
 }

@@ -53,9 +53,9 @@ const (
 	pathCut          // or slow; see cuts
 	metastoreLost    // or set back, copied or replaced
 	objectsLost      // or damaged, or misplaced
-	streamDeleted    // by a client. Stars learn of that, and of the next, only at the stream's next use
-	classChanged
-	strayAdded // a row or an object that no process has written
+	streamDeleted    // by a client. It lasts until all stars must have noticed
+	classChanged     // or a star leads a stream of another class; see misplaced.go
+	strayAdded       // a row or an object that no process has written
 	powerCut
 	syncFailed
 	diskFull

@@ -95,7 +95,7 @@ var errTooEarly = errors.New("it is too early")
 func (o *repairer) try(name string, do command, tries int) (err error) {
 	for try := range tries {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		began, p := time.Now(), &process{name: fmt.Sprint("repairer#", try)}
+		began, p := time.Now(), &process{name: name}
 		o.disturb = nil
 		if tries == triesBesideUsers {
 			o.disturb = pick(o.draw, nil, cancel, cancel, func() {
@@ -111,7 +111,7 @@ func (o *repairer) try(name string, do command, tries int) (err error) {
 			return nil
 		}
 		allowed := o.net.allows(hinderedCommand, interrupted) || o.net.allows(earlyCommand, errors.Is(err, errTooEarly))
-		o.require(allowed || o.net.excuses(failedCommand, since(began), (*injection).isFailure), "%s fails without a fault: %v", name, err)
+		o.require(allowed || o.net.mayFailCommand(name, began, err, usesNoServer), "%s fails, and no fault that it has seen explains that: %v", name, err)
 		time.Sleep(o.span(600 * time.Millisecond))
 	}
 	return err

@@ -13,13 +13,19 @@ import (
 )
 
 // edit is a request that may create or configure a stream or a basin.
-// Invariant: each write of their settings is what an unanswered edit makes of the row before it.
+// Invariant: each write of their settings is what an undecided edit makes of the row before it.
 type edit struct {
 	window
 	method   string // POST, PUT or PATCH
 	needs    string // for a first use, the basin's setting that permits it
 	settings settings
 	answered span // from its request to its answer; zero: there is none
+	decided  bool // by that answer
+}
+
+// noteAnswer takes the status of the answer to an edit that was sent at a time.
+func (e *edit) noteAnswer(sent time.Time, status int) {
+	e.answered, e.decided = since(sent), status < http.StatusInternalServerError && status != http.StatusRequestTimeout
 }
 
 func (e *edit) String() string { return e.method + " " + e.settings.json() }
@@ -52,11 +58,16 @@ func (l *ledger) noteEdit(x *exchange, q request, header http.Header) *edit {
 	return e
 }
 
-// explains reports whether an edit fits a write. A directed test may write rows without any.
-func (l *ledger) explains(key string, created bool, fits func(*edit) bool) bool {
+// explains reports whether an edit fits a write. A directed test may write rows without any. After a fault, the
+// write may follow an undecided answer. It may follow a decided one only if it replaces no other settings: a try
+// that was given up compares the row's revision, which a missing or unchanged row still has.
+func (l *ledger) explains(key string, created, replaces bool, fits func(*edit) bool) bool {
 	return l.edits[key] == nil || slices.ContainsFunc(l.edits[key], func(e *edit) bool {
-		return (e.method == http.MethodPut || created == (e.method == http.MethodPost)) && fits(e) &&
-			(e.answered == span{} || l.faults.excuses(lateWrite, e.answered, (*injection).delaysStars))
+		ofKind := e.method == http.MethodPut || created == (e.method == http.MethodPost)
+		if !ofKind || !fits(e) || (e.decided && replaces) {
+			return false
+		}
+		return e.answered == span{} || l.faults.excuses(lateWrite, e.answered, (*injection).delaysStars)
 	})
 }
 
@@ -81,7 +92,7 @@ func (l *ledger) judgeDescriptor(c *world.Change) {
 	row, _ := l.s.world.Meta.Lookup(keys.Basin(d.Bucket))
 	in, has := version{val: row.Val}.basinSettings(), settingsOf(d)
 	if !c.New && d.Class != old.Class {
-		l.faults.open(classChanged, c.Key)
+		l.faults.noteForAll(classChanged, c.Key, followsWithin*time.Millisecond)
 	}
 	fits := func(e *edit) bool { return l.turns(e, old, d) && d.Cipher == old.Cipher }
 	switch {
@@ -95,7 +106,7 @@ func (l *ledger) judgeDescriptor(c *world.Change) {
 				maps.Equal(has, e.settings.ofStreamIn(in)) && (d.Cipher == format.Plain) == (in[streamCipher] == "")
 		}
 	}
-	if !l.explains(keys.Name(d.Bucket, d.Name), c.New, fits) {
+	if !l.explains(keys.Name(d.Bucket, d.Name), c.New, !c.New && !maps.Equal(has, settingsOf(old)), fits) {
 		l.sayf("stream %s/%s: no request makes %v of %v in a basin with %v: %v", d.Bucket, d.Name, has, settingsOf(old), in, l.edits[keys.Name(d.Bucket, d.Name)])
 	}
 }
@@ -103,7 +114,7 @@ func (l *ledger) judgeDescriptor(c *world.Change) {
 func (l *ledger) judgeBasin(c *world.Change) {
 	old, has := version{val: c.Was}.basinSettings(), version{val: c.Val}.basinSettings()
 	fits := func(e *edit) bool { return (c.New || old != nil) && maps.Equal(has, e.result(old).ofBasin()) }
-	if has != nil && !l.explains(c.Key, c.New, fits) {
+	if has != nil && !l.explains(c.Key, c.New, !c.New && !maps.Equal(has, old), fits) {
 		l.sayf("%s: no request makes %v of %v", c.Key, has, old)
 	}
 }

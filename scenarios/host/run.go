@@ -227,6 +227,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	}
 	roles.Declare = func(ctx context.Context, s *streams.Service) (err error) {
 		n.star.Store(parts.Stars[0])
+		began := time.Now()
 		config := s2.BasinConfig{CreateStreamOnAppend: r.shape.onUse, CreateStreamOnRead: r.shape.onUse}
 		if r.shape.encrypted {
 			config.StreamCipher = new(s2.AES256GCM)
@@ -234,7 +235,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 		if first && config != (s2.BasinConfig{}) {
 			_, _, err = s.EnsureBasin(ctx, basin, s2.EnsureBasin{Config: &config})
 		}
-		if err != nil && r.net.excuses(failedCommand, since(time.Now()), (*injection).hindersStars) {
+		if err != nil && r.net.mayFailCommand(p.name, began, err, usesNoServer) {
 			return nil // Faults begin once another star has declared it.
 		}
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,7 +19,7 @@ import (
 var themes = []func(u *user, topics []*topic){
 	(*user).liveWithToken, (*user).liveWithFileToken, (*user).changeUnderASession, (*user).repeatCreates,
 	(*user).useManyStreams, (*user).useOtherKeys, (*user).touchLimits, (*user).leaveStreamsEmpty,
-	(*user).useOldRoutes, (*user).useGoClient, (*user).writeBeforeReading,
+	(*user).useOldRoutes, (*user).useGoClient, (*user).writeBeforeReading, (*user).useDeletedName,
 }
 
 func (u *user) require(holds bool, format string, args ...any) {
@@ -132,23 +133,61 @@ func (u *user) useManyStreams([]*topic) {
 	u.listStreams(in)
 	s := u.openSession(topics[8])
 	defer s.close()
+	leader := u.r.leaders(topics[9:10])[0]
 	star := u.anyStar()
+	if i := slices.IndexFunc(u.r.stars, func(n *node) bool { return n.name == leader }); i >= 0 && u.oneIn(2) {
+		star = u.r.stars[i]
+	}
+	deleter := star.p.Load()
 	if u.oneIn(3) || s.add(u.plainBatch(1, 1)) != nil || u.deleteBasin(in, star) != nil {
 		return
 	}
 	deleted := time.Now()
-	excused := func() bool { return u.r.net.excuses(oldSettings, since(deleted), (*injection).movesStreams) }
-	if u.r.leaders(topics[9:10])[0] == star.name {
-		err := u.sendBatch(topics[9], u.plainBatch(1, 1), star).err
-		u.require(err != nil || excused(), "the star that has deleted a basin takes an append to it")
+	if u.r.shape.weather == stormy && len(u.r.shape.disasters) == 0 && u.oneIn(2) {
+		deleter.cutOff(followsWithin * time.Millisecond)
 	}
+	b := u.plainBatch(1, 1)
+	u.sendBatch(topics[9], b, star)
+	u.require(!u.r.isAcknowledgedBy(deleter, b), "the star that has deleted a basin takes an append to it")
 	time.Sleep(followsWithin * time.Millisecond)
-	u.require(s.add(u.plainBatch(1, 1)) != nil || excused(), "a session appends a second after the deletion of its basin")
+	if b = u.plainBatch(1, 1); s.add(b) == nil {
+		unaware := !u.r.isAcknowledgedBy(deleter, b) && u.r.net.excuses(oldSettings, since(deleted), (*injection).delaysStars)
+		u.require(unaware, "a session appends a second after the deletion of its basin")
+	}
 	if u.r.net.allows(noBasinRemoval, u.r.shape.weather != calm) {
 		return
 	}
 	u.r.eventually("a deleted basin is gone", func() bool { return len(u.r.rowsUnder(keys.Basin(in))) == 0 })
 	u.require(len(u.r.rowsUnder(keys.Name(in, ""))) == 0, "streams have outlived their basin")
+}
+
+// isAcknowledgedBy reports whether a batch is acknowledged, and only the stars of one process have written it.
+func (r *run) isAcknowledgedBy(p *process, b *sentBatch) (is bool) {
+	byAnother := func(at place) bool { return nodeOf(at.chain.star) != p.node.name }
+	r.s.locked(func() {
+		is = b.fate == acknowledged && p.node.p.Load() == p && !slices.ContainsFunc(b.places, byAnother)
+	})
+	return is
+}
+
+// useDeletedName deletes a stream that all stars know, in a basin that creates streams on use. The next use, at once
+// or when all stars must have noticed, gets a new one.
+func (u *user) useDeletedName([]*topic) {
+	t, config := &topic{basin: "created-on-use", name: "s", stamped: true}, settings{onAppend: "true", onRead: "true"}
+	if u.r.shape.encrypted {
+		config[streamCipher] = aesGCM
+	}
+	if u.configureBasin(http.MethodPut, t.basin, config) != nil {
+		return
+	}
+	for range 2 {
+		for _, star := range u.r.stars {
+			u.sendBatch(t, u.plainBatch(1, 1), star)
+		}
+		u.deleteStream(t.basin, t.name)
+		time.Sleep(pick[time.Duration](u.rng, 0, followsWithin) * time.Millisecond)
+		pick(u.rng, u.look, u.appendBatch)(t)
+	}
 }
 
 // useOtherKeys comes to an encrypted stream without its key.

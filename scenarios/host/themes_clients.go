@@ -124,7 +124,7 @@ func (u *user) useGoClient([]*topic) {
 	}
 	err = w.Close()
 	done := w.Progress()
-	excused := err != nil && u.r.net.excuses(failedCommand, since(began), (*injection).hindersStars)
+	excused := err != nil && u.r.net.mayFailCommand(u.name, began, err, (*injection).hindersStars)
 	u.require(err == nil && done.Records == records || excused, "a writer ends with %+v: %v", done, err)
 	for i, b := range sent {
 		if n := uint64(i); n < done.Records {
@@ -138,7 +138,7 @@ func (u *user) useGoClient([]*topic) {
 		if _, err = stream.Append(ctx, client.Batch{Records: b.Records, Match: pick(u.rng, nil, &next)}); err == nil {
 			u.r.acknowledgedAt(b, id, next)
 		}
-		u.require(err == nil || u.r.net.excuses(failedCommand, since(began), (*injection).delaysStars), "an append fails: %v", err)
+		u.require(err == nil || u.r.net.mayFailCommand(u.name, began, err, (*injection).delaysStars), "an append fails: %v", err)
 	}
 	if err != nil {
 		cancel()

@@ -3,7 +3,6 @@ package host
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"net/http"
 	"os"
@@ -140,9 +139,9 @@ func (u *user) liveWithToken(topics []*topic) {
 	appending := holder.openSession(t)
 	defer appending.close()
 	_ = appending.add(u.plainBatch(1, 1)) // It is judged.
-	// Only now, since a fault may delay the append: the frames that wait meanwhile would look late.
 	following := holder.send(request{method: http.MethodGet, path: u.streamPath(t.name) + "/records", header: []string{"Content-Type", s2.Session.ContentType()}})
 	defer following.close()
+	opened, ends := time.Now(), []<-chan time.Time{following.drain(), appending.drain()}
 	u.as(credential{token: holder.token[:len(holder.token)-1] + "x"}).expectUnknown()
 	if lapsed.IsZero() {
 		u.issue(asked)
@@ -153,21 +152,36 @@ func (u *user) liveWithToken(topics []*topic) {
 			u.issue(asked)
 		}
 	}
-	deadline := lapsed.Add(lapseWithin)
-	if u.r.shape.weather == stormy && u.oneIn(4) && len(u.r.shape.disasters) == 0 {
-		u.anyStar().p.Load().cutOff(lapseWithin + time.Second)
+	if u.r.shape.weather == stormy && u.oneIn(2) && len(u.r.shape.disasters) == 0 {
+		pick(u.rng, following.to, u.anyStar()).p.Load().cutOff(lapseWithin + time.Second)
 	}
-	for _, open := range []*exchange{following, appending.exchange} {
-		for err := open.err; err == nil; {
-			_, err = nextMessage(open.body)
-			late := time.Since(deadline) // A frozen star cannot end anything.
-			if late > 2*longestFault || late > 0 && !open.excused(lateLapse, (*injection).hindersStars) {
-				u.r.s.blame(fmt.Sprintf("%s: the request outlives its token: %v", open.what, err))
-				return
-			}
-		}
+	for i, open := range []*exchange{following, appending.exchange} {
+		ended := <-ends[i]
+		late := ended.After(lapsed.Add(lapseWithin)) && ended.After(opened) // A fault may have delayed the opening.
+		u.require(!late || open.excused(lateLapse, delaysEnd(ended)), "%s: the request outlives its token by %v", open.what, ended.Sub(lapsed))
 	}
 	time.Sleep(time.Until(lapsed.Add(lapseWithin)))
 	holder.expectUnknown()
 	u.listTokens()
+}
+
+// drain reads a session's frames, and sends the time of its end.
+func (x *exchange) drain() <-chan time.Time {
+	ended := make(chan time.Time, 1)
+	go func(err error) {
+		for err == nil {
+			_, err = nextMessage(x.body)
+		}
+		ended <- time.Now()
+	}(x.err)
+	return ended
+}
+
+// delaysEnd picks the faults that keep a request open until a time. A frozen star cannot end anything, and one of a
+// lost metastore does not see the revocation. A star that merely cannot read the token must end its requests.
+func delaysEnd(ended time.Time) func(*injection) bool {
+	return func(i *injection) bool {
+		frozen := i.fault == processFroze && i.hindersStars() && i.from.Before(ended) && i.lasts(ended.Add(-briefAftermath))
+		return frozen || i.fault == metastoreLost
+	}
 }

@@ -75,6 +75,9 @@ type undoOrder struct {
 	heldUntil time.Time // zero: no run was accepted
 }
 
+// command is the name of the processes that run the order.
+func (x *undoOrder) command() string { return fmt.Sprint("recover to ", x.to) }
+
 // recoverSome takes the present as the time, and recovers a stream or a basin a while later.
 func (o *recoverer) recoverSome(n int, topics []*topic) {
 	o.r.s.locked(func() { topics = slices.Concat(topics, o.r.added) })
@@ -136,7 +139,7 @@ func (o *recoverer) finish(x *undoOrder, judged []*topic) (recovered bool) {
 		if unfinished != nil && unfinished.Held {
 			x.heldUntil = began.Add(x.holdFor)
 		} else if unfinished != nil {
-			o.require(o.r.net.excuses(failedCommand, since(began), (*injection).isFailure), "a recovery of %s does not hold its source", x.from)
+			o.require(o.r.net.mayFailCommand(x.command(), began, nil, (*injection).hindersStars), "a recovery of %s does not hold its source", x.from)
 		}
 		switch {
 		case err == nil:
@@ -150,7 +153,7 @@ func (o *recoverer) finish(x *undoOrder, judged []*topic) (recovered bool) {
 			return false
 		case o.r.net.allows(hinderedCommand, interrupted):
 			time.Sleep(x.away)
-		case !o.r.net.excuses(failedCommand, since(began), func(i *injection) bool { return i.isFailure() || i.fault == starRestarted }):
+		case !o.r.net.mayFailCommand(x.command(), began, err, (*injection).delaysStars):
 			o.r.s.blame(fmt.Sprintf("nothing justifies the failure of a recovery of %s: %v", x.from, err))
 			return false
 		case !o.r.net.faulty.Load() && time.Since(x.at.ended) > time.Minute:
@@ -172,7 +175,7 @@ func (o *recoverer) run(x *undoOrder) (interrupted bool, err error) {
 		way.upset = func() { time.Sleep(x.away) }
 	}
 	damaged := x.damaged
-	p := &process{name: "recover", misreads: func(key string) bool {
+	p := &process{name: x.command(), misreads: func(key string) bool {
 		hit := damaged != "" && strings.Contains(key, damaged)
 		x.misread.CompareAndSwap(false, hit)
 		return hit

@@ -42,6 +42,8 @@ type tenantsUndo struct {
 
 const tenantsBasin, tenantsPrefix, tenantsStream = recoveredPrefix + "tenants", "acme/", "events"
 
+const tenantsCommand = "recover as a tenant"
+
 // undoAsTenant draws from a generator of its own.
 func (r *run) undoAsTenant(fillDisk func()) {
 	o := &tenantsUndo{user: r.newUser(71), began: time.Now(), fillDisk: fillDisk}
@@ -57,9 +59,9 @@ func (r *run) undoAsTenant(fillDisk func()) {
 	o.eventually("a tenant's recovery finishes", func() bool {
 		began := time.Now()
 		if !finished {
-			_, err := o.command(tenantsStream, &process{name: "recover"}).Run(context.Background())
+			_, err := o.command(tenantsStream, &process{name: tenantsCommand}).Run(context.Background())
 			finished = err == nil
-			o.require(finished || o.mayFail(began) && !s2.HasCode(err, s2.CodeRateLimited), "a tenant's recovery fails: %v", err)
+			o.require(finished || (o.mayFail(began, err) && !s2.HasCode(err, s2.CodeRateLimited)), "a tenant's recovery fails: %v", err)
 		}
 		return finished
 	})
@@ -67,7 +69,7 @@ func (r *run) undoAsTenant(fillDisk func()) {
 	o.producer.Wait()
 	o.judgeRecords()
 	left := o.holds()
-	o.require(left == nil || o.mayFail(o.began), "a recovery has succeeded, and holds of its source stay: %+v", left)
+	o.require(left == nil || o.mayFail(o.began, nil), "a recovery has succeeded, and holds of its source stay: %+v", left)
 }
 
 // eventually is that of the run, and does not count the time with faults.
@@ -87,8 +89,8 @@ func (o *tenantsUndo) eventually(what string, holds func() bool) {
 	}
 }
 
-func (o *tenantsUndo) mayFail(began time.Time) bool {
-	return o.r.net.excuses(failedCommand, since(began), func(i *injection) bool { return i.isFailure() || i.fault == starRestarted })
+func (o *tenantsUndo) mayFail(began time.Time, err error) bool {
+	return o.r.net.mayFailCommand(tenantsCommand, began, err, (*injection).delaysStars)
 }
 
 func (o *tenantsUndo) connect(as credential, options ...client.Option) (*client.Client, error) {
@@ -169,14 +171,14 @@ func (o *tenantsUndo) command(to string, p *process) *transfer.Recovery {
 func (o *tenantsUndo) abandonOne() (held bool) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	command := o.command("abandoned", &process{name: "recover"})
+	command := o.command("abandoned", &process{name: tenantsCommand})
 	command.OnCreated = func(transfer.Name) { cancel() }
 	if o.r.shape.weather != stormy && o.oneIn(2) {
 		command.HoldFor = 365 * 24 * time.Hour
 	}
 	_, err := command.Run(ctx)
 	if u, _ := errors.AsType[*transfer.Unfinished](err); u == nil || !u.Held {
-		o.require(o.mayFail(o.began), "an interrupted recovery does not hold its source: %v", err)
+		o.require(o.mayFail(o.began, err), "an interrupted recovery does not hold its source: %v", err)
 		return false
 	}
 	id := o.mayDelete(tenantsStream)
@@ -207,7 +209,7 @@ func (o *tenantsUndo) recoverWithoutSlots() (finished bool) {
 		})
 		return has
 	})
-	p := &process{name: "recover"}
+	p := &process{name: tenantsCommand}
 	p.meddler.Store(new(meddler(func(q *memstores.Request, _ *memstores.Trip) {
 		if q != nil && q.HTTP.Method != http.MethodPut {
 			q.Key = strings.Replace(q.Key, keys.SlotsPrefix, "absent/", 1)
@@ -219,7 +221,7 @@ func (o *tenantsUndo) recoverWithoutSlots() (finished bool) {
 	o.r.log.Info("a tenant's recovery without slots has ended", "err", err)
 	o.require(!errors.As(err, new(*transfer.WrongTime)), "slots are missing, and the time is blamed: %v", err)
 	u, _ := errors.AsType[*transfer.Unfinished](err)
-	o.require(err == nil || u != nil && u.Short || o.mayFail(began), "a recovery does not say that slots are missing: %v", err)
+	o.require(err == nil || (u != nil && u.Short) || o.mayFail(began, err), "a recovery does not say that slots are missing: %v", err)
 	return err == nil
 }
 
@@ -275,7 +277,7 @@ func (o *tenantsUndo) holds() (own []daemon.Held) {
 // abort aborts the abandoned recovery, whose stream must go.
 func (o *tenantsUndo) abort(prefix string) {
 	o.eventually("an abandoned recovery is aborted", func() bool {
-		command := o.command("abandoned", &process{name: "recover"})
+		command := o.command("abandoned", &process{name: tenantsCommand})
 		command.Prefix = prefix
 		command.Connect = func(options ...client.Option) (*client.Client, error) { return o.connect(o.r.admin, options...) }
 		o.mayDelete("abandoned")

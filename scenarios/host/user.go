@@ -150,7 +150,7 @@ func (u *user) send(q request) *exchange {
 		cancel()
 		_ = got.Body.Close()
 		u.r.s.locked(func() {
-			x.edit.answered = since(x.began)
+			x.edit.noteAnswer(x.began, x.status)
 			x.noteStatus()
 		})
 	}
@@ -281,8 +281,19 @@ func (x *exchange) mustCreate(l *ledger, w window) bool {
 	return x.edit.needs != "" &&
 		!slices.ContainsFunc(l.during(keys.Basin(x.basin), w), func(v version) bool { return v.basinSettings()[x.edit.needs] != "true" }) &&
 		!x.excused(notCreated, func(i *injection) bool {
-			return i.fault == streamDeleted && x.isDisturbedBy(i) || i.fault == metastoreLost
+			deleted := i.fault == streamDeleted && i.touched == keys.Name(x.basin, x.name)
+			return (deleted && x.overlaps(l, i)) || i.fault == metastoreLost
 		})
+}
+
+// overlaps reports whether a stream was deleted during the request, or during the first use that created it. A
+// request waits for such a one, and gets its stream.
+func (x *exchange) overlaps(l *ledger, deletion *injection) bool {
+	return !deletion.from.Before(x.began) || slices.ContainsFunc(l.edits[deletion.touched], func(e *edit) bool {
+		names := l.during(deletion.touched, l.end(e.window))
+		running := !e.decided || !e.answered.to.Before(x.began)
+		return e.needs != "" && running && slices.ContainsFunc(names[:len(names)-1], absent)
+	})
 }
 
 // record keeps an answer for the reference model. It must be of a stream that had the name.
