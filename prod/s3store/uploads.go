@@ -54,8 +54,8 @@ func (s *Store) uploads(ctx context.Context, prefix string, f func(core.Item)) (
 				f(core.Item{Key: key, Upload: aws.ToString(u.UploadId)})
 			}
 		}
-		if !aws.ToBool(out.IsTruncated) || len(out.Uploads) == 0 || aws.ToString(out.NextKeyMarker) == "" {
-			return false, nil
+		if more = aws.ToBool(out.IsTruncated); !more || len(out.Uploads) == 0 || aws.ToString(out.NextKeyMarker) == "" {
+			return more, nil
 		}
 		in.KeyMarker, in.UploadIdMarker = out.NextKeyMarker, out.NextUploadIdMarker
 	}
