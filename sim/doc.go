@@ -98,7 +98,8 @@
 // In the healed phase, all due work must drain within a bound derived from the dials and the number of
 // lost objects. If backups have missed their deadline meanwhile, the deadline is raised once and the
 // bound begins again. In some runs the metastore stays full at first. Dead objects must still be
-// deleted, since nothing else frees space. In some runs, stars stay up through the last two phases.
+// deleted, since nothing else frees space. In some runs, stars stay up through the last two phases. In others,
+// every request stays slow until the work has drained, and the bound is wider (slowness.go).
 //
 // Each kind of outage in the fault plan (a store down, the metastore down or full) is also held over
 // one duty: it begins as that duty works on a marker, and twice more as soon as the duty works again.

@@ -146,8 +146,11 @@ func (s *Sim) sendEffect(e *Effect) {
 		s.answer(e, core.Reply{Outcome: core.Refused, Val: "the clocks disagree"})
 		return
 	}
-	if d := s.Choices.DelayOf(e); d > 0 {
+	d := s.Choices.DelayOf(e)
+	if d > 0 {
 		s.recordOfEffect(SlowRequest, e, d)
+	}
+	if d = max(d, s.lastingLatency(&e.Op)); d > 0 {
 		e.stage = stageWaiting
 		s.CallAfter(d, func() {
 			if !e.ended {

@@ -85,6 +85,7 @@ func (s *Sim) runHealedPhase() {
 	}
 	end, least := s.now+s.drainTime(), s.World.Meta.Len()
 	left, extended := "nothing yet", false
+	s.draining = true
 	for s.breach == nil && s.now < end {
 		next := s.now + 500
 		if !s.runUntil(next) {
@@ -101,11 +102,12 @@ func (s *Sim) runHealedPhase() {
 		if n := s.World.Meta.Len(); n < least {
 			end, least = end+500, n
 		}
-		if s.now >= end && s.slowBackups && !extended {
+		if s.now >= end && (s.slowBackups || s.staysSlow()) && !extended {
 			end, extended = end+s.drainTime(), true
 			s.extendBackups()
 		}
 	}
+	s.draining = false
 	if s.breach == nil && left != "" {
 		s.BreakLaw(law.Drains, "%d ms after the faults have stopped, %s: %s", s.drainTime(), WorkLeft, left)
 	}
@@ -138,7 +140,8 @@ func (s *Sim) drainTime() core.Ms {
 	if d.ScanPage == 1 {                                                                         // A backup, and the write-off of a lost slot, read every row by a request of its own.
 		losses = 8*losses + 100_000
 	}
-	return 2*(max(d.AgeCap[0], d.AgeCap[1])+d.OrphanGrace+8*d.ReadGrace+4*d.RequestLife+4*d.LiveHeadProbe+d.GateRetry+d.Quiesce+10*d.BackoffMax) + losses + 20_000
+	graces := max(d.AgeCap[0], d.AgeCap[1]) + d.OrphanGrace + 8*d.ReadGrace + 4*d.RequestLife + 4*d.LiveHeadProbe + d.GateRetry + d.Quiesce + 10*d.BackoffMax
+	return (2*graces + losses + 20_000) * s.slowdown()
 }
 
 // runStillPhase runs for a while in which no row may be written but a clock's: a marker that always

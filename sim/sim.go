@@ -119,6 +119,7 @@ type Sim struct {
 	clocks        law.Clocks       // how far the processes' clocks differ
 
 	faulty        bool                    // the run is in its faulty phase
+	draining      bool                    // it is in its healed phase, and work is left
 	slowBackups   bool                    // after the faults, a backup has missed its deadline
 	lastStraggler core.Ms                 // when it lands
 	stalledKeys   map[string]core.Ms      // see stalls; never ranged over
@@ -180,6 +181,7 @@ func New(c Config) *Sim {
 		s.Options.MostRows = [8]int64{12}[s.choose("most rows", 8)]
 		s.drawTheme()
 		s.drawMerges()
+		s.drawSlowness()
 	}
 	if c.Restores {
 		s.enableRestores()
