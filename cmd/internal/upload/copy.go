@@ -130,6 +130,7 @@ func device(path string) string {
 // a copy, and otherwise requires an exact upload. The bucket then gets a receipt with the id of the move.
 func Finish(ctx context.Context, from *dirstore.Store, to s3store.Config, move string) error {
 	source := mirror.Source{Config: s3store.Config{Backend: from}, Store: dirstore.Name}
+	source.IsStopped = func(context.Context, format.Membership) bool { return true }
 	var err error
 	if to.Cluster, err = source.Find(ctx); err != nil {
 		return Check(ctx, from, withoutCluster(to), move)
