@@ -144,7 +144,7 @@ func (u *user) useManyStreams([]*topic) {
 	}
 	deleted := time.Now()
 	if u.r.shape.weather == stormy && len(u.r.shape.disasters) == 0 && u.oneIn(2) {
-		deleter.cutOff(followsWithin * time.Millisecond)
+		deleter.cutOff(briefAftermath) // The read of the basin fails, and the star could still acknowledge.
 	}
 	b := u.plainBatch(1, 1)
 	u.sendBatch(topics[9], b, star)

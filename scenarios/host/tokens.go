@@ -158,7 +158,11 @@ func (u *user) liveWithToken(topics []*topic) {
 	for i, open := range []*exchange{following, appending.exchange} {
 		ended := <-ends[i]
 		late := ended.After(lapsed.Add(lapseWithin)) && ended.After(opened) // A fault may have delayed the opening.
-		u.require(!late || open.excused(lateLapse, delaysEnd(ended)), "%s: the request outlives its token by %v", open.what, ended.Sub(lapsed))
+		excuse := delaysEnd(ended)
+		if open != following { // It takes no further batch, but waits to hear from its leader what became of the others.
+			excuse = func(i *injection) bool { return i.hindersStars() || i.fault == metastoreLost }
+		}
+		u.require(!late || open.excused(lateLapse, excuse), "%s: the request outlives its token by %v", open.what, ended.Sub(lapsed))
 	}
 	time.Sleep(time.Until(lapsed.Add(lapseWithin)))
 	holder.expectUnknown()
@@ -177,8 +181,8 @@ func (x *exchange) drain() <-chan time.Time {
 	return ended
 }
 
-// delaysEnd picks the faults that keep a request open until a time. A frozen star cannot end anything, and one of a
-// lost metastore does not see the revocation. A star that merely cannot read the token must end its requests.
+// delaysEnd picks the faults that keep a read open until a time. A frozen star cannot end anything, and one of a
+// lost metastore does not see the revocation. A star that merely cannot read the token must end its reads.
 func delaysEnd(ended time.Time) func(*injection) bool {
 	return func(i *injection) bool {
 		frozen := i.fault == processFroze && i.hindersStars() && i.from.Before(ended) && i.lasts(ended.Add(-briefAftermath))
