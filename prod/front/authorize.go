@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"nova/internal/wait"
+	"nova/prod/front/internal/forward"
 	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
@@ -88,12 +90,35 @@ func (h *handler) whileAllowed(r *http.Request, anyOf ...s2.Op) (_ context.Conte
 	if err != nil {
 		cancel(lapse{err})
 	}
-	timer := time.AfterFunc(recheckEvery, func() { cancel(lapse{h.recheck(r, anyOf, rights.TrustedUntil)}) })
+	timer := time.AfterFunc(recheckEvery, func() {
+		_, err := h.recheck(r, anyOf, rights.TrustedUntil)
+		cancel(lapse{err})
+	})
 	return ctx, func() { timer.Stop(); cancel(nil) }
 }
 
-// recheck checks a request's token again and again, and returns why the request must end.
-func (h *handler) recheck(r *http.Request, anyOf []s2.Op, trustedUntil time.Time) error {
+// lapseGrace is how long after its token's trust a request may still end in good order.
+const lapseGrace = 500 * time.Millisecond
+
+// withinTrust returns the request for all the tries of a read. whileAllowed ends a try that is being
+// served, but not one that waits for a leader or for the metastore. So this context ends soon after an issued token
+// was last trusted. lapsed says why.
+func (h *handler) withinTrust(r *http.Request, rights Rights) (_ *http.Request, stop func()) {
+	if rights.TrustedUntil.IsZero() || forward.IsForwarded(r) {
+		return r, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(r.Context())
+	checked := r.WithContext(ctx) // The tries change their own copy.
+	timer := time.AfterFunc(recheckEvery, func() {
+		trustedUntil, err := h.recheck(checked, []s2.Op{s2.OpRead}, rights.TrustedUntil)
+		_ = wait.Sleep(ctx, time.Until(trustedUntil)+lapseGrace) // It fails if the request has ended.
+		cancel(lapse{err})
+	})
+	return r.WithContext(ctx), func() { timer.Stop(); cancel(nil) }
+}
+
+// recheck checks a request's token again and again. It returns until when that was trusted, and why the request must end.
+func (h *handler) recheck(r *http.Request, anyOf []s2.Op, trustedUntil time.Time) (time.Time, error) {
 	for {
 		ctx, cancel := context.WithDeadline(r.Context(), trustedUntil) // A token of the file waits for nothing.
 		_, rights, err := h.authorize(r.WithContext(ctx), anyOf...)
@@ -101,11 +126,11 @@ func (h *handler) recheck(r *http.Request, anyOf []s2.Op, trustedUntil time.Time
 		if err == nil {
 			trustedUntil = rights.TrustedUntil
 		} else if e, ok := errors.AsType[*s2.Error](err); !ok || !e.Retryable() || time.Until(trustedUntil) < recheckEvery {
-			return err
+			return trustedUntil, err
 		}
 		select {
 		case <-r.Context().Done():
-			return r.Context().Err()
+			return trustedUntil, r.Context().Err()
 		case <-time.After(recheckEvery):
 		}
 	}

@@ -66,6 +66,16 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 		return err
 	}
 	out := &readAnswer{continued: continued{ResponseWriter: w}, media: e.Media, whole: true}
+	client := r.Context()
+	if out.mayLast(r) {
+		_, rights, err := h.authorize(r, s2.OpRead)
+		if err != nil {
+			return err
+		}
+		var stop func()
+		r, stop = h.withinTrust(r, rights)
+		defer stop()
+	}
 	for ; ; out.nextTry() {
 		began := time.Now()
 		var rest forward.Rest
@@ -88,8 +98,11 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 			break
 		}
 	}
-	if err == nil || !r.URL.Query().Has("wait") && out.status == 0 {
-		h.countOutcome(r.Context(), t.since, err)
+	if why := lapsed(r.Context()); why != nil && err != nil {
+		err = why
+	}
+	if err == nil || (!r.URL.Query().Has("wait") && out.status == 0) {
+		h.countOutcome(client, t.since, err)
 	}
 	if err == nil || out.status == 0 {
 		return err
@@ -98,7 +111,7 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 		err = forward.ErrMoved
 	}
 	h.logFailure(r, err)
-	out.fail(r.Context(), err)
+	out.fail(client, err)
 	return nil
 }
 
@@ -113,10 +126,8 @@ func withShortWait(r *http.Request) *http.Request {
 // tryRead is one try. Soon after the process begins to end, it cuts a read that may go on for long: a
 // leader elsewhere knows nothing of that end.
 func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) (forward.Rest, error) {
-	if out.single() {
-		if ask, _ := s2.ParseRead(r.URL.Query()); ask.Wait == nil || *ask.Wait <= time.Second {
-			return h.read(out, r, try)
-		}
+	if !out.mayLast(r) {
+		return h.read(out, r, try)
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	forget := duplex.OnEnd(h.Ending, func() {
@@ -145,6 +156,15 @@ type readAnswer struct {
 }
 
 func (a *readAnswer) single() bool { return a.media == s2.JSON || a.media == s2.Protobuf }
+
+// mayLast reports whether a read may go on for more than a second.
+func (a *readAnswer) mayLast(r *http.Request) bool {
+	if !a.single() {
+		return true
+	}
+	ask, _ := s2.ParseRead(r.URL.Query()) // The try reports a bad query.
+	return ask.Wait != nil && *ask.Wait > time.Second
+}
 
 func (a *readAnswer) cutWhenWhole(stop func()) {
 	a.mu.Lock()
