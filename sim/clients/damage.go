@@ -18,20 +18,39 @@ import (
 
 // damages is what a run knows of objects that stay lost or damaged, and of the scrubs that find them.
 type damages struct {
-	copied        map[string]bool      // uploads, by id, with a part that the store has copied
-	unchecked     map[string]committer // outputs that were damaged before their commit, and who must notice
+	copied        map[string]copiedParts // of uploads, by id
+	unchecked     map[string]committer   // outputs that were damaged before their commit, and who must notice
 	harmedOutputs int
 	aimed         map[string]int // see harmAimed: how often it has acted, by role, row or output
 	judge         *checks.Judge
 	scrubber      *scrubActor // the last one, or nil
 }
 
+// copiedParts says which parts of an upload the store has copied.
+type copiedParts struct {
+	nums []int32
+	all  []world.Part
+}
+
+// cover reports whether a chunk begins in a copied part.
+func (p copiedParts) cover(c format.Chunk) bool {
+	var end int64
+	for _, part := range p.all {
+		if end += part.Body.Size(); c.Off < end {
+			return slices.Contains(p.nums, part.Num)
+		}
+	}
+	return false
+}
+
 // inSome makes a choice below n that follows from a key. A record repeats it.
 func inSome(key string, n int) int { return int(crc32.ChecksumIEEE([]byte(key)) >> 8 % uint32(n)) }
 
-// withChunkFlipped returns the bytes of an object with one bit of one chunk changed.
-func withChunkFlipped(o *world.Object, which int) world.Body {
-	chunks := slices.DeleteFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len == 0 })
+func anyChunk(format.Chunk) bool { return true }
+
+// withChunkFlipped returns the bytes of an object with one bit of one of some chunks changed.
+func withChunkFlipped(o *world.Object, which int, among func(format.Chunk) bool) world.Body {
+	chunks := slices.DeleteFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len == 0 || !among(c) })
 	if len(chunks) == 0 {
 		return o.Body
 	}
@@ -87,19 +106,25 @@ func (w *Workload) harmSettled(s *sim.Sim, key string, how int) {
 	case 1:
 		b.Damage(key, damaged(b.Lookup(key), footerFlipped, false))
 	default:
-		b.Damage(key, withChunkFlipped(b.Lookup(key), inSome(key, 1001)))
+		b.Damage(key, withChunkFlipped(b.Lookup(key), inSome(key, 1001), anyChunk))
 	}
 	w.followHarm(s, key)
 }
 
-// harmCopy damages some outputs as the store completes them from parts that it has copied.
+// harmCopy damages some outputs as the store completes them, in parts that it has copied. It has checked the others.
 func (w *Workload) harmCopy(s *sim.Sim, c *world.Change) {
 	switch e := s.LandingEffect(); {
 	case e == nil:
-	case c.Kind == world.UploadPut && e.Op.Kind == core.KCopyPart:
-		w.copied[c.Upload.ID] = true
-	case c.Kind == world.ObjectPut && e.Op.Kind == core.KComplete && w.copied[e.Op.Upload()] && inSome(c.Key, copyOdds(e)) == 0:
-		w.harmUnchecked(s, c.Key, nil)
+	case c.Kind == world.UploadPut:
+		nums := w.copied[c.Upload.ID].nums
+		if e.Op.Kind == core.KCopyPart {
+			nums = append(nums, e.Op.Num)
+		}
+		if nums != nil {
+			w.copied[c.Upload.ID] = copiedParts{nums, c.Upload.Parts}
+		}
+	case c.Kind == world.ObjectPut && e.Op.Kind == core.KComplete && w.copied[e.Op.Upload()].nums != nil && inSome(c.Key, copyOdds(e)) == 0:
+		w.harmUnchecked(s, c.Key, nil, w.copied[e.Op.Upload()].cover)
 	}
 }
 
@@ -117,19 +142,19 @@ func copyOdds(e *sim.Effect) int {
 // harmAdopted damages an output as a rewrite hears that another attempt has written it.
 func (w *Workload) harmAdopted(e *sim.Effect, r *core.Reply) {
 	if key := e.Op.Key; r.Outcome == core.Exists && strings.HasPrefix(key, "data/") && !isNamedLive(e.Proc.Sim, key) {
-		w.harmUnchecked(e.Proc.Sim, key, e)
+		w.harmUnchecked(e.Proc.Sim, key, e, anyChunk)
 	}
 }
 
 // harmUnchecked damages an output that the sender of an effect has not checked; nil: that nobody has.
-func (w *Workload) harmUnchecked(s *sim.Sim, key string, by *sim.Effect) {
+func (w *Workload) harmUnchecked(s *sim.Sim, key string, by *sim.Effect, among func(format.Chunk) bool) {
 	home := s.World.Bucket(s.Stores.Home(core.Standard))
 	if o := home.Lookup(key); o != nil && !w.harmed[key] && w.harmsOutputs(s) {
 		if slices.ContainsFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len > 0 && !checks.HasChunk(o, &c) }) {
 			return // It has copied damage, which a second change might undo.
 		}
-		if !slices.ContainsFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len > 0 }) {
-			return // All its chunks are marked as lost.
+		if !slices.ContainsFunc(checks.FooterOf(o).Chunks(), func(c format.Chunk) bool { return c.Len > 0 && among(c) }) {
+			return // All those chunks are marked as lost.
 		}
 		s.CountRequest(sim.AskDamage)
 		s.Logf(nil, "damage", "%s, before its commit", key)
@@ -137,7 +162,7 @@ func (w *Workload) harmUnchecked(s *sim.Sim, key string, by *sim.Effect) {
 		if by != nil {
 			w.unchecked[key] = committer{by.Proc, by.Path, by.Serial}
 		}
-		body := withChunkFlipped(o, inSome(key, 1000))
+		body := withChunkFlipped(o, inSome(key, 1000), among)
 		if by != nil && s.Options.Theme == sim.DamagedObjects && inSome(key, 2) == 0 {
 			body = damaged(o, footerFlipped, false)
 		}

@@ -87,7 +87,7 @@ func (w *Workload) harm(s *sim.Sim, a *sim.Request) string {
 		case loses:
 			b.Lose(a.Key)
 		case a.SeqNum >= recordFlipped && (settled || !mayBeSplit(&s.Dials, o)):
-			b.Damage(a.Key, withChunkFlipped(o, inSome(a.Key, 1000)+i*inSome(a.Key, 2)))
+			b.Damage(a.Key, withChunkFlipped(o, inSome(a.Key, 1000)+i*inSome(a.Key, 2), anyChunk))
 		default:
 			b.Damage(a.Key, damaged(o, a.SeqNum, b.Name == s.Stores.Home(core.Standard) || mayBeSplit(&s.Dials, o)))
 		}

@@ -148,7 +148,7 @@ func (r *blindRoot) Step(t core.Turn) bool {
 func Nova(s *sim.Sim) {
 	s.DrawBackups()
 	w := &Workload{ledger: checks.NewLedger(), byID: map[uint64]*streamState{}, streamsByMaker: map[string]uint64{}, requests: map[uint64]*request{}, unanswered: map[*sim.Proc]int{}}
-	w.copied, w.unchecked, w.aimed = map[string]bool{}, map[string]committer{}, map[string]int{}
+	w.copied, w.unchecked, w.aimed = map[string]copiedParts{}, map[string]committer{}, map[string]int{}
 	w.harmed, w.strays, w.foreign = map[string]bool{}, map[string]int{}, map[string]bool{}
 	w.spared, w.fencedBy = map[string][]string{}, map[*world.Object]*sim.Proc{}
 	w.byID[noStream], w.streamsByMaker[""] = &streamState{id: noStream}, noStream
