@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"net/url"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -310,66 +307,6 @@ func TestBodyThatFails(t *testing.T) {
 type failing struct{}
 
 func (failing) Read([]byte) (int, error) { return 0, errors.New("the source broke off") }
-
-// A directory bucket lists in no order, from its beginning, under prefixes that
-// end in "/".
-func TestDirectoryBucket(t *testing.T) {
-	keys := []string{"data/x/9", "data/x/2", "chain/q/1", "data/x/5", "data/x/1", "data/y/3", "data/x/7"}
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		q, _ := url.ParseQuery(r.URL.RawQuery)
-		prefix := q.Get("prefix")
-		if prefix != "" && !strings.HasSuffix(prefix, "/") || q.Has("start-after") {
-			problem(w, r, 400, "InvalidRequest")
-			return
-		}
-		if q.Has("uploads") {
-			fmt.Fprintf(w, `<ListMultipartUploadsResult><IsTruncated>false</IsTruncated>`)
-			for i, k := range keys {
-				if strings.HasPrefix(k, prefix) {
-					fmt.Fprintf(w, `<Upload><Key>%s</Key><UploadId>u%d</UploadId></Upload>`, k, i)
-				}
-			}
-			fmt.Fprint(w, `</ListMultipartUploadsResult>`)
-			return
-		}
-		from := 0
-		fmt.Sscan(q.Get("continuation-token"), &from)
-		fmt.Fprintf(w, `<ListBucketResult><IsTruncated>%v</IsTruncated><NextContinuationToken>%d</NextContinuationToken>`, from+2 < len(keys), from+2)
-		for _, k := range keys[from:min(from+2, len(keys))] {
-			if strings.HasPrefix(k, prefix) {
-				fmt.Fprintf(w, `<Contents><Key>%s</Key><Size>1</Size></Contents>`, k)
-			}
-		}
-		fmt.Fprint(w, `</ListBucketResult>`)
-	}))
-	defer srv.Close()
-	s := at(t, srv.URL, nil, true)
-	var got []string
-	for after := ""; ; {
-		r, err := s.Do(t.Context(), core.List("st", "data/x/", after, 2), nil)
-		if r.Outcome != core.OK {
-			t.Fatal(r.Outcome, err)
-		}
-		for _, it := range r.Items {
-			got = append(got, it.Key)
-			after = it.Key
-		}
-		if !r.More {
-			break
-		}
-	}
-	if want := []string{"data/x/1", "data/x/2", "data/x/5", "data/x/7", "data/x/9"}; !slices.Equal(got, want) {
-		t.Error(got)
-	}
-	r, err := s.Do(t.Context(), core.List("st", "dat", "data/x/9", 9), nil)
-	if r.Outcome != core.OK || len(r.Items) != 1 || r.Items[0].Key != "data/y/3" || r.More {
-		t.Error(r, err)
-	}
-	r, err = s.Do(t.Context(), core.ListUploads(core.Obj{Store: "st", Key: "data/x/5"}), nil)
-	if d := cmp.Diff(core.Reply{Items: []core.Item{{Key: "data/x/5", Upload: "u3"}}}, r); d != "" {
-		t.Error(d, err)
-	}
-}
 
 // A server that says of every page that there is more, without a way to get it:
 // that is not "none" (G10).

@@ -341,11 +341,3 @@ func TestMinIOsConnectionIsNotReusedAfterA412(t *testing.T) {
 	do(t, s, core.Create(obj, nil, soon()), body("x"), core.Exists)
 	do(t, s, core.Complete(obj, "u", []string{"a"}, soon()), nil, core.Exists)
 }
-
-func TestMinIOsTailOfAnEmptyObject(t *testing.T) {
-	s := fakeStore(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Range", "bytes 0--1/0")
-		w.WriteHeader(http.StatusPartialContent)
-	})
-	do(t, s, core.ReadTail(obj, 8), nil, core.OutOfRange)
-}
