@@ -45,7 +45,7 @@ var (
 	oldSettings     = accepting("an append follows outdated settings")
 	oldRows         = accepting("an answer may be from the rows of a lost metastore")
 	oldEnd          = accepting("a list of the first release has a stream's end by its refs")
-	lateLapse       = accepting("a request outlives its token while a star is frozen")
+	lateLapse       = accepting("a request outlives its token while a star is frozen, or an append awaits its leader")
 	failedCommand   = accepting("a command, a declaration or the Go client fails")
 	disorderlyEnd   = accepting("a process does not end in good order")
 	refusedStore    = accepting("a process refuses its metastore")

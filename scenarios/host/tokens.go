@@ -162,7 +162,8 @@ func (u *user) liveWithToken(topics []*topic) {
 		if open != following { // It takes no further batch, but waits to hear from its leader what became of the others.
 			excuse = func(i *injection) bool { return i.hindersStars() || i.fault == metastoreLost }
 		}
-		u.require(!late || open.excused(lateLapse, excuse), "%s: the request outlives its token by %v", open.what, ended.Sub(lapsed))
+		excusable := ended.Before(lapsed.Add(lapseWithin + 2*longestFault))
+		u.require(!late || (excusable && open.excused(lateLapse, excuse)), "%s: the request outlives its token by %v", open.what, ended.Sub(lapsed))
 	}
 	time.Sleep(time.Until(lapsed.Add(lapseWithin)))
 	holder.expectUnknown()
