@@ -8,8 +8,8 @@ import (
 )
 
 // batchesPerShard is how many batch markers a page takes of one shard. Those of a chain run in turn, so
-// a page of one shard alone would have few lanes. It is several scans, because a round ripens the
-// markers of one chain before those of the next, which may be in the same shard.
+// a page of one shard alone would have few lanes. It is several scans, because a round ripens a
+// scan's worth of each chain in turn, and several chains may be in the same shard.
 const batchesPerShard = 512
 
 // shardPlace is where the scan of a shard goes on.

@@ -1,6 +1,8 @@
 package duty
 
 import (
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -89,17 +91,15 @@ func (d *earlyRewrite) Step(t core.Turn, e *core.Env) {
 			d.step = d.choose(e)
 		case earlyReadMarkers:
 			var page *core.Reply
-			if page, v = d.scan(t, func() core.Op { return core.Scan(d.from, d.chosen[0].Last+"\x00", surveyPages*e.Dials.ScanPage) }); v == core.Done {
+			if page, v = d.scan(t, func() core.Op { return core.Scan(d.from, d.chosen[0].Last+"\x00", e.Dials.ScanPage) }); v == core.Done {
 				d.page, d.from, d.step = page.Rows, nextPage(page), earlyRipenMarkers
 			}
 		case earlyRipenMarkers:
 			if !d.ripens.Run(t, len(d.page), e.Dials.DrainWidth, func(i int, c *core.Call, t core.Turn) bool { return ripenEarly(c, t, e, d.page[i]) }) {
 				return
 			}
-			d.ripens, d.page, d.step = core.Group[core.Call]{}, nil, earlyReadMarkers
-			if d.from == "" {
-				d.step = d.ripenChains(d.chosen[1:])
-			}
+			d.ripens, d.page = core.Group[core.Call]{}, nil
+			d.step = d.ripenChains(d.afterPage())
 		}
 		if v == core.Working {
 			return
@@ -187,6 +187,17 @@ func (d *earlyRewrite) choose(e *core.Env) earlyStep {
 	}
 	d.backlogs, d.chain, d.complete = core.Results[plan.Backlog]{}, 0, 0
 	return d.ripenChains(chosen)
+}
+
+// afterPage returns the backlogs that are left to ripen. The chains take turns, a page each: a drain takes
+// a shard's markers in the order in which they became ripe, and should find all its chains among the first.
+func (d *earlyRewrite) afterPage() []plan.Backlog {
+	if d.from == "" {
+		return d.chosen[1:]
+	}
+	unfinished := d.chosen[0]
+	unfinished.From = d.from
+	return append(slices.Clip(d.chosen[1:]), unfinished)
 }
 
 // ripenChains goes on with the first of these backlogs.
