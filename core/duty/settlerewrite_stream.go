@@ -285,8 +285,8 @@ func (m *rewriteStream) addCandidates(page *core.Reply, e *core.Env, job *stream
 func (m *rewriteStream) meetsHorizon(ref *plan.RefRow, e *core.Env, job *streamJob) bool {
 	hasEnough := m.hasCommitted || m.candidateChunks >= min(leastWindow, e.Dials.ScanPage)
 	horizon := job.horizon
-	if job.sizeTrigger > 0 && m.candidateBytes >= job.sizeTrigger && ref.First >= job.batchEnd {
-		// The window begins before the batch in which the stream has crossed the trigger.
+	if m.candidateChunks > 0 && m.candidateBytes >= job.sizeTrigger && ref.First >= job.batchEnd {
+		// The window may begin before the batch: one with a crossing comes first, also if earlier ones are ripe too.
 		horizon = min(horizon, m.candidates.Rows[0].Spans[0].Slot+job.reach)
 	}
 	return hasEnough && horizon > 0 && ref.Spans[0].Slot >= horizon
