@@ -46,3 +46,35 @@ func TestTrimRow(t *testing.T) {
 		}
 	}
 }
+
+func TestPinnedBytesCauseARoundIfTheyOutweighTheSmallChunks(t *testing.T) {
+	d := core.SpecDials()
+	d.StagedBytes = 1 << 40
+	const mib, halfHour = 1 << 20, 30 * 60_000
+	for _, c := range []struct {
+		name      string
+		age       core.Ms
+		bytes     int64 // of the one slot that waits
+		chunks    int
+		rewritten uint64 // slots from there to the checkpoint
+		want      bool
+	}{
+		{"enough bytes", halfHour, 256 * mib, 1024, 0, true},
+		{"a young batch", halfHour - 1, 256 * mib, 1, 0, false},
+		{"too few bytes", halfHour, 256*mib - 1, 1, 0, false},
+		{"a small chunk that is paid for", halfHour, 264 * mib, 4*264 + 1, 0, true},
+		{"one too many", halfHour, 264 * mib, 4*264 + 2, 0, false},
+		{"a quiet record before rewritten slots", halfHour, 100, 1, 4 * 264, true},
+		{"before too few", halfHour, 100, 1, 4*264 - 1, false},
+	} {
+		var l Backlog
+		footer := format.FooterWindow{Off: c.bytes, Len: format.FooterSize(c.chunks)}
+		l.Add(&d, "marker", &format.BatchMarker{Slots: []format.BatchSlot{{Slot: 7, Footer: footer}}}, c.age)
+		if l.NeedsCheckpoint(&d) {
+			l.PinUpTo(&d, 8+c.rewritten)
+		}
+		if got := len(ChooseEarly(&d, core.Space{Quota: 1 << 40}, []Backlog{l})) > 0; got != c.want {
+			t.Errorf("%s: chosen is %v", c.name, got)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/core/plan"
 	"nova/sim"
 	"nova/sim/world"
 )
@@ -27,7 +28,7 @@ type Counts struct {
 	Rewritten int64
 	// Bytes of objects.
 	SlotsWritten int64
-	SlotsFetched int64 // whole, into the fetch cache
+	SlotsFetched int64 // whole, into the fetch cache, or by the range of large chunks
 	OtherFetched int64 // footers, tail objects, and outputs that are read back
 
 	// The peaks in each quarter of the time.
@@ -79,17 +80,24 @@ func (m *meter) EffectSent(s *sim.Sim, e *sim.Effect) {
 	}
 }
 
+// readSources reads a body as the host does. Pieces that touch are one request, but a slot is fetched
+// whole if they are all small.
 func (m *meter) readSources(s *sim.Sim, body []core.Piece) {
-	for i := range body {
-		switch p := &body[i]; {
-		case p.Kind != core.Range:
-		case isSlot(p.From.Key):
-			m.stage(s, p.From.Key)
+	for len(body) > 0 {
+		first, n := &body[0], 1
+		bytes, longest := first.Len, first.Len
+		for ; n < len(body) && body[n].From == first.From && body[n].Off == first.Off+bytes; n++ {
+			bytes, longest = bytes+body[n].Len, max(longest, body[n].Len)
+		}
+		body = body[n:]
+		switch {
+		case first.Kind != core.Range || m.cached[first.From.Key]:
+		case !isSlot(first.From.Key):
+			m.Gets, m.OtherFetched = m.Gets+1, m.OtherFetched+bytes
+		case longest >= plan.LargeChunk(&s.Dials):
+			m.Gets, m.SlotsFetched = m.Gets+1, m.SlotsFetched+bytes
 		default:
-			m.OtherFetched += p.Len
-			if i == 0 || body[i-1].From != p.From {
-				m.Gets++
-			}
+			m.stage(s, first.From.Key)
 		}
 	}
 }

@@ -31,6 +31,9 @@ func (p *process) NewMachine(proc *sim.Proc) core.Machine {
 	return p
 }
 
+// MayRestart implements sim.RestartDecider.
+func (p *process) MayRestart() bool { return false }
+
 // Role is the name of a duty's queue, or that of the process.
 func (p *process) Role(at core.Path) string {
 	if p.name == "auditor" && int(at.Branch(0)) < keys.Queues {

@@ -117,3 +117,12 @@ func TestRewritesAreWiderOnlyIfEtcdNeedsRoom(t *testing.T) {
 		}
 	}
 }
+
+// Most batches of a log of 250 KB a second have no crossing, and would wait for their age cap.
+func TestBulkSlotsGoWithinAboutAnHour(t *testing.T) {
+	tier.Computing(t)
+	o := run(t, Load{Tick: 4 * second, For: 4 * hour, RecordBytes: 1_000_000, Streams: 1, Spec: serve.Spec{MaxAge: hour}, PollEvery: minute, Shards: 1})
+	o.rewritesAtMost(1.1)
+	o.atMost(66, "minutes of slots that are stored", int64(o.Objects[3]), int64(minute/(4*second)))
+	o.isLevel()
+}

@@ -1,5 +1,5 @@
 // Package weeks runs a steady load on one star and one auditor in simulated time, without faults,
-// and counts what it costs. The tests hold the counts to budgets:
+// and counts what it costs. The tests hold the counts to budgets, and draw loads for several stars:
 //
 //	go test ./sim/internal/weeks -v
 //
@@ -53,14 +53,22 @@ func Run(load Load) (*Counts, error) {
 	d.SessionTTL = 3 * d.PollEvery
 	d.StagedBytes = cmp.Or(load.Quota, productionBytes) / 16 // See sim.Sim.Space.
 	c := &cluster{Load: load, meter: newMeter(&load)}
-	report := sim.Run(sim.Config{
-		Plan: &faults.Plan{}, Dials: &d, Effects: 1 << 40, Instant: true, Scene: c.start,
-		Chooser: func(s *sim.Sim, drawn sim.Choices) sim.Choices { return steady{drawn, s, s.Now() + load.For} },
-	})
-	if report.Breach != nil {
-		return nil, fmt.Errorf("after %d ms: %v", report.Duration, report.Breach)
+	if err := simulate(&d, load.For, c.start); err != nil {
+		return nil, err
 	}
 	return c.meter.finish(c.sim), nil
+}
+
+// simulate runs a scene for a time.
+func simulate(d *core.Dials, long core.Ms, scene func(*sim.Sim)) error {
+	report := sim.Run(sim.Config{
+		Plan: &faults.Plan{}, Dials: d, Effects: 1 << 40, Instant: true, Scene: scene,
+		Chooser: func(s *sim.Sim, drawn sim.Choices) sim.Choices { return steady{drawn, s, s.Now() + long} },
+	})
+	if report.Breach != nil {
+		return fmt.Errorf("after %d ms: %v", report.Duration, report.Breach)
+	}
+	return nil
 }
 
 // cluster is the processes of a run, and its clients.

@@ -1,0 +1,191 @@
+package loads
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"testing"
+
+	"nova/core"
+	"nova/sim/world"
+)
+
+// The thresholds of core/duty/README.md, and the times of docs/deleting.md.
+const (
+	largeChunk  = 256 << 10
+	sizeTrigger = 8 << 20
+	leastPinned = 256 << 20
+	spreadSlots = 512
+
+	betweenRounds  = 30 * Minute
+	betweenSurveys = 5 * Minute
+	untilDeleted   = 36 * Minute // from a slot's rewrite
+	deadAtMost     = 90 * Minute
+)
+
+// The rates at which an auditor rewrites a chain, at least.
+const (
+	bytesPerMs = 100_000
+	perStream  = 20 // ms, as are the following
+	perBatch   = 70
+	perSlot    = 2
+
+	batchLasts = 5 * Second
+)
+
+// figure is the value of a quantity that came closest to its bound.
+type figure struct {
+	what       string
+	got, bound float64
+}
+
+func (j *Judge) atMost(what string, got, bound float64) {
+	i := slices.IndexFunc(j.figures, func(f figure) bool { return f.what == what })
+	if i < 0 {
+		j.figures = append(j.figures, figure{what, got, bound})
+	} else if f := &j.figures[i]; got*f.bound > f.got*bound {
+		f.got, f.bound = got, bound
+	}
+}
+
+func (j *Judge) minutesAtMost(what string, got, bound core.Ms) {
+	j.atMost("minutes "+what, float64(got)/float64(Minute), float64(bound)/float64(Minute))
+}
+
+// allowedLateness is how long a batch may be ripe: it can wait for a poll and for another chain's round, and
+// then takes its own. After a crash, the chain's lease must also expire.
+func (j *Judge) allowedLateness() core.Ms {
+	late := 2*j.dials.PollEvery + 2*j.largestRound
+	if len(j.load.Restarts) > 0 {
+		late += j.dials.SessionTTL + j.dials.PollEvery
+	}
+	return late
+}
+
+// judgeChain judges the stored slots of a chain, which are in their order.
+func (j *Judge) judgeChain(slots []*object, now core.Ms) {
+	var all totals
+	var batches, streams int64
+	for i, o := range slots {
+		all.add(o.chunks, o.bytes)
+		if i == 0 || o.born/batchLasts != slots[i-1].born/batchLasts {
+			batches++
+		}
+	}
+	for _, g := range j.load.Groups {
+		streams += int64(g.Streams)
+	}
+	round := min(streams, all.chunks)*perStream + batches*perBatch + all.objects*perSlot + all.bytes/bytesPerMs
+	j.largestRound = max(j.largestRound, core.Ms(round))
+
+	afterRipe := untilDeleted + j.allowedLateness()
+	j.minutesAtMost("that a slot stays", j.worked(slots[0].born, now), j.load.AgeCap+afterRipe)
+	if worth := worthARound(slots); worth != 0 {
+		since := max(worth, slots[0].born+betweenRounds)
+		j.minutesAtMost("that bulk slots stay once they are worth a round", j.worked(since, now), betweenSurveys+afterRipe)
+	}
+}
+
+// worthARound returns since when keeping the slots has cost more than rewriting their small chunks, or 0. A
+// slot counts as at most one large chunk, since the auditor knows no more of one that is rewritten.
+func worthARound(slots []*object) (since core.Ms) {
+	var pinned, cost int64 = 0, leastPinned
+	for _, o := range slots {
+		pinned += min(o.bytes, largeChunk)
+		cost += max(0, o.chunks-o.bytes/largeChunk) * sizeTrigger
+		if pinned < cost {
+			since = 0
+		} else if since == 0 {
+			since = o.born
+		}
+	}
+	return since
+}
+
+// judgeSettled judges a stored settled object. If none stays long after its last record has died or was copied,
+// the settled bytes are at most the live ones, those that have died lately, and one object of each stream.
+func (j *Judge) judgeSettled(o *object, now core.Ms) {
+	died := now
+	if o.replacedAt != 0 {
+		died = o.replacedAt
+	}
+	if o.stream.MaxAge > 0 {
+		died = min(died, o.last.Newest+o.stream.MaxAge)
+	}
+	if i := slices.IndexFunc(o.stream.trims, func(t trim) bool { return t.below >= o.last.End() }); i >= 0 {
+		died = min(died, o.stream.trims[i].at)
+	}
+	j.minutesAtMost("that a dead settled object stays", j.worked(max(died, o.born), now), deadAtMost)
+}
+
+// rounds is how often a whole chain may be rewritten.
+func (j *Judge) rounds() int64 {
+	l, stars := j.load, int64(j.load.Stars)
+	rounds := int64(1+len(l.Restarts)) + int64(l.For/l.AgeCap)
+	for _, g := range l.Groups {
+		rounds += int64(min(g.Deletions, g.Times))
+	}
+	const rowBytes = 200
+	fillsQuota := j.slots.chunks * rowBytes / (l.Quota / 8)
+	fillsCache := 2 * (j.slots.bytes - j.largeSlotBytes) / j.dials.StagedBytes
+	pinsBulk := min(int64(l.For/betweenRounds), (j.slots.bytes+j.slots.objects*largeChunk)/stars/leastPinned)
+	return rounds + fillsQuota + fillsCache + pinsBulk
+}
+
+// Requests is what a cluster has asked of its buckets. Deletes are free, and a listing counts as a PUT.
+type Requests struct {
+	Puts, Gets int64
+	SlotBytes  int64 // that were read
+}
+
+// Report samples the stores a last time, logs each figure, and fails the test if one exceeds its bound. Idle is
+// what the cluster requests in an hour without a load.
+func (j *Judge) Report(t *testing.T, w *world.World, now core.Ms, sent, idle Requests) {
+	t.Helper()
+	j.sampleObjects(w, now)
+	j.minutesAtMost("that a batch is ripe", j.lateness, j.allowedLateness())
+	j.judgeRewrites()
+	j.judgeRequests(sent, idle)
+	if j.err != nil || j.slots.objects == 0 {
+		t.Errorf("the judge has seen %d slots: %v", j.slots.objects, j.err)
+	}
+	t.Logf("slots: %+v; outputs: %+v", j.slots, j.outputs)
+	for _, f := range j.figures {
+		if f.got > f.bound {
+			t.Errorf("%s: %.2f, want at most %.2f", f.what, f.got, f.bound)
+		} else {
+			t.Logf("%s: %.2f of %.2f", f.what, f.got, f.bound)
+		}
+	}
+}
+
+func (j *Judge) judgeRewrites() {
+	const floor = 4 << 10 // So much is merged whatever is added.
+	var outputs int64
+	rounds := j.rounds()
+	for _, id := range slices.Sorted(maps.Keys(j.streams)) {
+		in, out := j.streams[id].appended, j.streams[id].rewritten
+		outputs += min(in.chunks, rounds+2*in.bytes/sizeTrigger+in.chunks/spreadSlots)
+		if bytes := float64(in.bytes); bytes > 0 {
+			merges := math.Log(max(1, bytes/floor)) / math.Log(4.0/3)
+			j.atMost("copies of a stream", float64(out.bytes)/bytes, 2+merges+float64(floor*out.objects)/bytes)
+		}
+	}
+	j.atMost("outputs", float64(j.outputs.objects), float64(outputs))
+}
+
+// judgeRequests allows each restart to fill the cache again, and each start the requests of half an idle hour.
+func (j *Judge) judgeRequests(sent, idle Requests) {
+	restarts, large := int64(len(j.load.Restarts)), j.largeSlotBytes
+	other := j.slots.bytes - large
+	fetched := large*12/10 + 3*other + restarts*min(other, j.dials.StagedBytes)
+	j.atMost("fetches of a slot's byte", float64(sent.SlotBytes)/float64(j.slots.bytes), float64(fetched)/float64(j.slots.bytes))
+
+	hours := float64(j.load.For)/float64(Hour) + float64(1+restarts)/2
+	slots, outputs := j.slots.objects, j.outputs.objects
+	const leastPart = 5 << 20
+	puts := slots + 5*outputs + j.outputs.bytes/leastPart + 3*j.changes
+	gets := 3*slots + 2*j.slots.chunks + 6*outputs + 3*j.changes
+	j.atMost("PUTs", float64(sent.Puts), hours*float64(idle.Puts)+float64(puts))
+	j.atMost("GETs", float64(sent.Gets), hours*float64(idle.Gets)+float64(gets))
+}

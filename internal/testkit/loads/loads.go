@@ -1,0 +1,159 @@
+// Package loads draws what clients and operators do over hours or days, and holds the cost to bounds that
+// apply to every load. Only tests use it.
+//
+// A test performs the Steps of a Load on its own cluster, each when it is due and the one before has ended. It
+// tells a Judge of each step, lets it sample the stores at every poll, and ends with Judge.Report. No fault is
+// injected, nobody reads, and the rates are far below those of an auditor.
+package loads
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"nova/core"
+)
+
+// Units of core.Ms.
+const (
+	Second core.Ms = 1000
+	Minute         = 60 * Second
+	Hour           = 60 * Minute
+)
+
+// Load is the streams of a cluster, its settings, and what its operator does. Times count from its start.
+type Load struct {
+	For      core.Ms
+	Stars    int
+	Groups   []Group
+	AgeCap   core.Ms
+	Quota    int64     // of the metastore
+	Restarts []core.Ms // of all stars and the auditor
+
+	PauseAt, PauseFor core.Ms // of all duties; 0: there is no pause
+}
+
+// Group is streams that are used alike. Every star has them.
+type Group struct {
+	Streams     int
+	RecordBytes int64
+	Together    int // streams, chosen at random, that get a record at the same time
+	From, Every core.Ms
+	Times       int
+
+	MaxAge    core.Ms // 0: nothing expires
+	Trims     int     // each keeps the last two records of a stream
+	Deletions int     // a new stream replaces each
+}
+
+// Verb says what a step does.
+type Verb uint8
+
+// The verbs. Restart, Pause and Resume have no streams.
+const (
+	Create Verb = iota
+	Append
+	Trim
+	Delete
+	Restart
+	Pause
+	Resume
+)
+
+// Step is what happens at one time, to all its streams concurrently.
+type Step struct {
+	At          core.Ms
+	Verb        Verb
+	Streams     []*Stream
+	RecordBytes int64 // Append
+}
+
+// Stream is a stream of a load.
+type Stream struct {
+	Name   string
+	Star   int
+	MaxAge core.Ms
+
+	ID      uint64 // the test sets it when it has created the stream
+	Records uint64 // those of the steps that the judge was told of, with trim commands
+}
+
+// TrimPoint is the first record that a trim keeps.
+func (s *Stream) TrimPoint() uint64 { return max(s.Records, 2) - 2 }
+
+// Steps returns the steps in their order, with new streams.
+func (l *Load) Steps() (steps []Step) {
+	if l.PauseFor > 0 {
+		steps = append(steps, Step{At: l.PauseAt, Verb: Pause}, Step{At: l.PauseAt + l.PauseFor, Verb: Resume})
+	}
+	for _, at := range l.Restarts {
+		steps = append(steps, Step{At: at, Verb: Restart})
+	}
+	for i := range l.Groups {
+		steps = append(steps, l.Groups[i].steps(i, l.Stars)...)
+	}
+	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
+	return slices.DeleteFunc(steps, func(s Step) bool { return s.At >= l.For })
+}
+
+func (g *Group) steps(group, stars int) []Step {
+	created := 0
+	newStreams := func() (onStars []*Stream) {
+		for star := range stars {
+			created++
+			onStars = append(onStars, &Stream{Name: fmt.Sprint("stream-", group, "-", created), Star: star, MaxAge: g.MaxAge})
+		}
+		return onStars
+	}
+	streams := make([][]*Stream, g.Streams)
+	for i := range streams {
+		streams[i] = newStreams()
+	}
+	steps := []Step{{Verb: Create, Streams: slices.Concat(streams...)}}
+	random, next := rand.New(rand.NewPCG(uint64(group), 0)), len(streams)
+	for n := range g.Times {
+		if next+g.Together > len(streams) {
+			random.Shuffle(len(streams), func(i, j int) { streams[i], streams[j] = streams[j], streams[i] })
+			next = 0
+		}
+		at := g.From + core.Ms(n)*g.Every
+		steps = append(steps, Step{at, Append, slices.Concat(streams[next : next+g.Together]...), g.RecordBytes})
+		isTurnOf := func(times int) bool { return (n+1)*times/g.Times > n*times/g.Times }
+		if isTurnOf(g.Trims) {
+			steps = append(steps, Step{At: at, Verb: Trim, Streams: streams[next]})
+		}
+		if isTurnOf(g.Deletions) {
+			old := streams[next]
+			streams[next] = newStreams()
+			steps = append(steps, Step{At: at, Verb: Delete, Streams: old}, Step{At: at, Verb: Create, Streams: streams[next]})
+		}
+		next += g.Together
+	}
+	return steps
+}
+
+var (
+	firstSeed = flag.Uint64("loads.first", 1, "with -loads.count: the seed of the first load")
+	seedCount = flag.Uint64("loads.count", 0, "draw so many loads, in place of those of the kept seeds")
+)
+
+// ForEach runs a subtest for the load of each kept seed, or of the seeds that the flags name.
+func ForEach(t *testing.T, limits Limits, kept []uint64, run func(*testing.T, *Load)) {
+	if *seedCount > 0 {
+		kept = nil
+		for i := range *seedCount {
+			kept = append(kept, *firstSeed+i)
+		}
+	}
+	for _, seed := range kept {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			load := Draw(seed, limits)
+			t.Logf("-loads.first %d -loads.count 1: %+v", seed, *load)
+			run(t, load)
+		})
+	}
+}
