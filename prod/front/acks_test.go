@@ -27,7 +27,7 @@ func TestAStalledBatchDelaysNoEarlierAcknowledgement(t *testing.T) {
 		}
 		time.AfterFunc(time.Hour, func() { onTheirWay <- &pending{err: io.ErrUnexpectedEOF} })
 		var writes []string
-		newHandler(Config{}).sendAcks(t.Context(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil), onTheirWay, func(b []byte) error {
+		limited := newHandler(Config{}).sendAcks(t.Context(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil), onTheirWay, func(b []byte) error {
 			n := 0
 			for frames := bytes.NewReader(b); frames.Len() > 0; n++ {
 				if _, err := s2.ReadFrame(frames, nil); err != nil {
@@ -37,8 +37,8 @@ func TestAStalledBatchDelaysNoEarlierAcknowledgement(t *testing.T) {
 			writes = append(writes, fmt.Sprint(n, " after ", time.Since(began)))
 			return nil
 		})
-		if got, want := strings.Join(writes, ", "), "3 after 1s, 2 after 1m0s, 1 after 1m1s, 1 after 1h0m0s"; got != want {
-			t.Errorf("frames: %s\nwant:   %s", got, want)
+		if got, want := strings.Join(writes, ", "), "3 after 1s, 2 after 1m0s, 1 after 1m1s, 1 after 1h0m0s"; got != want || limited != nil {
+			t.Errorf("frames: %s, and %v\nwant:   %s", got, limited, want)
 		}
 	})
 }

@@ -31,10 +31,8 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if r.ContentLength < 0 || r.ContentLength > s2.SmallBody || unpackingSize(r) > 0 { // It would take memory and time from others.
-		if err := h.Tenants.CheckRate(q.rights.Tenant); err != nil {
-			return h.refuseUnread(w, r, err)
-		}
+	if err := h.checkRate(r, &q); err != nil {
+		return h.refuseUnread(w, r, err)
 	}
 	from := h.receiveBatch(w, r)
 	defer from.Close()
@@ -98,7 +96,7 @@ func (h *handler) appender(r *http.Request, q *request, s openStream) (Appender,
 	}
 	a = &auditedAppender{h.countAppends(q.At, a), h, r, q.rights, q.At}
 	if q.rights.Tenant != nil {
-		a = &tenantAppender{a, h.Tenants, q.rights.Tenant}
+		a = h.limitAppends(r, q, a)
 	}
 	return a, nil
 }

@@ -1,7 +1,9 @@
 package front
 
 import (
+	"bufio"
 	"cmp"
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -27,17 +29,21 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, q request,
 	onTheirWay, counted := make(chan pending, maxPending), make(chan lineCount)
 	draining, stop := duplex.UntilDrained(h.Ending, r)
 	defer stop()
+	pacing, stopPacing := context.WithCancel(from.ctx)
+	defer stopPacing()
+	defer context.AfterFunc(h.Ending, stopPacing)()
 	go func() {
 		var c lineCount
 		for p := range onTheirWay {
 			ack, err := p.wait(draining)
 			if c.add(p.records, ack, err); c.err != nil {
 				from.Interrupt()
+				stopPacing()
 			}
 		}
 		counted <- c
 	}()
-	warning, err := h.takeLines(r, q.At, q.media, from, appender, onTheirWay)
+	warning, err := h.takeLines(pacing, r, q.At, q.media, from, appender, onTheirWay)
 	close(onTheirWay)
 	c := <-counted
 	if c.err == nil {
@@ -63,14 +69,17 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, q request,
 	}{c.done, cmp.Or(warning, w.Header().Get(s2.WarningHeader))})
 }
 
-// takeLines gives the lines to an appender, as many at a time as have arrived together.
-func (h *handler) takeLines(r *http.Request, at Address, m s2.Media, from *sender, a Appender, onTheirWay chan<- pending) (warning string, err error) {
+// takeLines gives the lines to an appender, as many at a time as have arrived together. Its waits for
+// a tenant's rate end with ctx.
+func (h *handler) takeLines(ctx context.Context, r *http.Request, at Address, m s2.Media, from *sender, a Appender, onTheirWay chan<- pending) (warning string, err error) {
 	body, err := s2.OpenBody(r)
 	if err != nil {
 		return "", err
 	}
 	defer body.Close()
-	lines := from.readLines(body, r.Header, m)
+	unread := bufio.NewReaderSize(body, 0) // It is only for Peek: long reads bypass it.
+	lines := from.readLines(unread, r.Header, m)
+	limited, _ := a.(*tenantAppender)
 	for {
 		in, end := lines.next()
 		if len(in.Records) > 0 {
@@ -91,6 +100,11 @@ func (h *handler) takeLines(r *http.Request, at Address, m s2.Media, from *sende
 		if end != nil {
 			return "", end
 		}
+		if limited != nil && limited.body.MustWait() && lines.canWait(unread) {
+			if h.Tenants.Pace(ctx, *limited.id, limited.body) != nil {
+				return "", from.interruption()
+			}
+		}
 	}
 }
 
@@ -98,6 +112,16 @@ func (h *handler) takeLines(r *http.Request, at Address, m s2.Media, from *sende
 type lineBatches struct {
 	from *s2.LineReader
 	held *s2.AppendRecord // It was too long for the last batch.
+}
+
+// canWait waits until more of the body has come, and reports whether a pause is in order. It is not at the end,
+// where it would only delay the answer, nor while a decoded line takes memory. An error of unread comes again in next.
+func (l *lineBatches) canWait(unread *bufio.Reader) bool {
+	if l.held != nil || l.from.Ready() {
+		return l.held == nil
+	}
+	_, err := unread.Peek(1)
+	return err == nil
 }
 
 // next waits for a line, and takes those that have arrived with it. The error says why no line

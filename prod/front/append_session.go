@@ -10,6 +10,7 @@ import (
 	"nova/internal/sizes"
 	"nova/prod/front/internal/duplex"
 	"nova/prod/front/internal/forward"
+	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
 
@@ -60,19 +61,18 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q reques
 	}()
 	draining, stop := duplex.UntilDrained(h.Ending, r)
 	defer stop()
-	h.sendAcks(draining, r, in.onTheirWay, func(frames []byte) error {
+	return h.sendAcks(draining, r, in.onTheirWay, func(frames []byte) error {
 		defer from.base.Moved()
 		return out.send(frames)
 	})
-	return nil
 }
 
 // mostAcks bounds the bytes of acknowledgements that share a write.
 const mostAcks = 4 << 10
 
 // sendAcks answers each batch with a frame, until the first error. Frames that are ready together share
-// a write, and none is held during a wait.
-func (h *handler) sendAcks(ctx context.Context, r *http.Request, onTheirWay <-chan *pending, send func([]byte) error) {
+// a write, and none is held during a wait. A refusal by a tenant's limit is returned instead of being sent.
+func (h *handler) sendAcks(ctx context.Context, r *http.Request, onTheirWay <-chan *pending, send func([]byte) error) error {
 	var held []byte
 	for p := <-onTheirWay; p != nil; {
 		began := time.Now()
@@ -83,11 +83,14 @@ func (h *handler) sendAcks(ctx context.Context, r *http.Request, onTheirWay <-ch
 			frame, err = s2.EncodeFrame(ack.Encode(s2.Encoding{Media: s2.Session}), s2.NoCompression, h.advisesReconnect(r))
 		}
 		if err != nil {
+			if errors.As(err, new(*access.LimitError)) { // No acknowledgement is held before an error.
+				return err
+			}
 			if !forward.DidNothing(err) { // Otherwise only the last try counts.
 				h.logFailure(r, err)
 			}
 			_ = send(append(held, s2.EncodeEnd(err)...)) // An error means that the client has gone.
-			return
+			return nil
 		}
 		if held == nil {
 			held = frame
@@ -103,12 +106,13 @@ func (h *handler) sendAcks(ctx context.Context, r *http.Request, onTheirWay <-ch
 			continue
 		}
 		if send(held) != nil {
-			return
+			return nil
 		}
 		if held = nil; p == nil {
 			p = <-onTheirWay
 		}
 	}
+	return nil
 }
 
 // frameTaker gives the batches of a session to an appender, until one of them is refused.

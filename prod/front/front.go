@@ -226,7 +226,7 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	var lines *s2.LinesError
 	partly := errors.As(err, &lines) && lines.Done.Records > 0
 	if limit, ok := errors.AsType[*access.LimitError](err); ok && !partly {
-		paceTenant(w, r, limit.Refusal)
+		h.paceTenant(w, r, limit)
 	} else if status == http.StatusTooManyRequests && !partly {
 		w.Header().Set("Retry-After", "1")
 		h.delayRefusal(r)

@@ -12,6 +12,7 @@ import (
 	"nova/prod/front/internal/forward"
 	"nova/prod/internal/encrypt"
 	"nova/prod/internal/resolve"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -21,10 +22,10 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 	if err != nil {
 		return "", err
 	}
-	if err := h.Tenants.Open(q.rights.Tenant); err != nil {
+	if err := h.Tenants.Open(q.rights.Tenant, tenant.Read); err != nil {
 		return "", err
 	}
-	defer h.Tenants.Close(q.rights.Tenant)
+	defer h.Tenants.Close(q.rights.Tenant, tenant.Read)
 	ask, err := s2.ParseRead(r.URL.Query())
 	if err != nil {
 		return "", err

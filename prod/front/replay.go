@@ -242,12 +242,18 @@ func (b *replay) isUnread() bool {
 	return b.first == 0 && b.kept.Len() == 0
 }
 
-// discardFor drops what the client sends, until its body ends or a time has passed.
-func (b *replay) discardFor(d time.Duration) {
+// release drops what is kept, and keeps nothing from now on. No try may follow.
+func (b *replay) release() {
 	b.rewind()
 	b.mu.Lock()
-	b.limit = 0
-	b.mu.Unlock()
+	defer b.mu.Unlock()
+	b.limit, b.position = 0, b.first+int64(b.kept.Len())
+	b.shrink()
+}
+
+// discardFor drops what the client sends, until its body ends or a time has passed.
+func (b *replay) discardFor(d time.Duration) {
+	b.release()
 	b.setDeadline(time.Now().Add(d))
 	_, _ = io.Copy(io.Discard, b.reader()) // No try follows.
 }

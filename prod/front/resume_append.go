@@ -27,6 +27,7 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 	}
 	out := &appendAnswer{continued: continued{ResponseWriter: w}, body: body, session: q.media == s2.Session, expects: duplex.ExpectsContinue(r)}
 	err := h.tryAppends(out, r, q, serve)
+	h.holdBody(w, r, out, err)
 	switch {
 	case err == nil:
 	case out.status == 0:

@@ -29,6 +29,9 @@ type writer struct {
 	acks      []s2.AppendAck
 	lines     int  // that are acknowledged
 	undecided *int // lines
+
+	sending      time.Duration // the sum of its pauses, at most
+	retryAfterMs string
 }
 
 func (s *seed) append() {
@@ -68,6 +71,7 @@ func (s *seed) append() {
 	} else if s.rarely("expects 100") {
 		w.Header.Set("Expect", "100-continue")
 	}
+	w.sending = w.pause * time.Duration(len(w.parts))
 	w.repeatable = w.repeatable && (single || w.media == s2.Session)
 	s.send(w.call, w.take)
 }
@@ -157,6 +161,7 @@ func (w *writer) Read(p []byte) (n int, err error) {
 }
 
 func (w *writer) take(answer *http.Response, body []byte) error {
+	w.retryAfterMs = answer.Header.Get("retry-after-ms")
 	if w.media == s2.Session && answer.StatusCode == http.StatusOK {
 		all, end := messages(body)
 		for _, message := range all {
@@ -206,7 +211,7 @@ func (w *writer) check(stored []s2.SequencedRecord) error {
 	if len(own) > most || w.err == nil && acknowledged != len(w.sent) {
 		return fmt.Errorf("of %d records, %d are acknowledged and %d stored, where at most %d may be", len(w.sent), acknowledged, len(own), most)
 	}
-	return nil
+	return w.checkRate(len(own))
 }
 
 // reader is a client that reads.

@@ -27,8 +27,8 @@ import (
 )
 
 // Clients append and read in every encoding, over HTTP/1 and HTTP/2, through two servers between which the streams
-// move. Servers stop and run out of memory, their link and their service fail, and tokens are revoked. At the end
-// each client's answer is compared with what is stored, and nothing may be held any more.
+// move. Servers stop and run out of memory, their link and their service fail, tokens are revoked, and a tenant runs
+// into its limits. At the end each client's answer is compared with what is stored, and nothing may be held.
 func TestSeedsOfTheFront(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c)
@@ -49,6 +49,9 @@ func TestSeedsOfTheFront(t *testing.T) {
 			c.Step("disturb the link", 3, s.disturbLink)
 		}
 		c.Run(func() {})
+		if s.limits.BytesPerSecond > 0 { // A body of lines may still wait, for a client that has left unnoticed.
+			c.Locked(func() { s.revoked[s.token] = time.Now() })
+		}
 		time.Sleep(15 * time.Second)
 		c.Locked(s.checkAtRest)
 	}))
@@ -61,7 +64,7 @@ type seed struct {
 	clients [2]*http.Transport // of HTTP/1 and HTTP/2
 	stars   *http.Transport
 	key     *s2.EncryptionKey // nil: the streams are plain
-	limited bool              // the tenant
+	limits  front.TenantLimits
 
 	stream, token string // that new clients use
 	revoked       map[string]time.Time
@@ -100,7 +103,7 @@ func newSeed(c *steptest.Case) *seed {
 	s.revoked, s.tails = map[string]time.Time{}, map[string]int{}
 	s.term, s.endTerm = context.WithCancel(c.Context())
 	s.store.Latency = steptest.Pick(c, "latency", 0, 50*time.Millisecond)
-	s.piece, s.limited = steptest.Pick(c, "piece", 1<<20, 19), s.Below("a limited tenant", 3) == 2
+	s.piece, s.limits = steptest.Pick(c, "piece", 1<<20, 19), s.drawLimits()
 	config := s2.BasinConfig{CreateStreamOnAppend: true, CreateStreamOnRead: true}
 	if s.Below("encrypted", 3) == 2 {
 		s.key, config.StreamCipher = &s2.EncryptionKey{1}, new(s2.AES256GCM)
@@ -133,9 +136,7 @@ func (s *seed) serve(c front.Config) *seedServer {
 		*pool = budget.NewPool(poolSize)
 	}
 	v.config.Tenants = &access.Tenants{}
-	if s.limited {
-		v.config.Tenants.Limit(s.Context(), front.TenantLimits{OpenRequests: 1, BytesPerSecond: 50}, nil, nil)
-	}
+	v.config.Tenants.Limit(s.Context(), s.limits, nil, nil)
 	v.start()
 	server := &http.Server{ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -232,7 +233,7 @@ func (s *seed) checkAtRest() {
 		s.must(err)
 	}
 	for i, c := range s.calls {
-		if err := errors.Join(c.checkEnd(), c.judge(stored[c.stream])); err != nil {
+		if err := errors.Join(c.checkEnd(), s.checkPlaces(c), c.judge(stored[c.stream])); err != nil {
 			s.Errorf("client %d: %v\n%s %v %v ends after %v with: %v", i, err, c.Method, c.URL, c.Header, c.ended.Sub(c.began), c.err)
 		}
 	}
@@ -272,8 +273,8 @@ func (s *seed) newCall(method string) *call {
 	s.must(err)
 	c := &call{Request: r, stream: s.stream, repeatable: true, began: time.Now(), tailBefore: s.tails[s.stream], patience: time.Minute}
 	r.Header = http.Header{"S2-Basin": {basin}, "User-Agent": {steptest.Pick(s.Case, "agent", "s2-sdk", "curl")}}
-	if s.either("a tenant") {
-		c.token, c.limited = s.token, s.limited
+	if limited := s.limits != (front.TenantLimits{}); s.either("a tenant") || (limited && s.either("a limited one")) {
+		c.token, c.limited = s.token, limited
 		r.Header.Set("Authorization", "Bearer "+s.token)
 	}
 	if s.rarely("through a proxy") {

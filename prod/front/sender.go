@@ -73,7 +73,7 @@ func (h *handler) receiveLines(w http.ResponseWriter, r *http.Request, size int6
 	switch {
 	case r.ContentLength < 0:
 		return h.receiveSession(w, r, size)
-	case r.ContentLength > shortLines || r.Header.Get("Content-Encoding") != "":
+	case !hasShortLines(r):
 		return h.receiveLong(w, r, size, budget.MaxWait) // Such bodies end, so a burst of them can take turns.
 	}
 	s := h.receive(w, r)
@@ -83,6 +83,10 @@ func (h *handler) receiveLines(w http.ResponseWriter, r *http.Request, size int6
 		return nil, refusedFor("memory for uploads", err)
 	}
 	return s, nil
+}
+
+func hasShortLines(r *http.Request) bool {
+	return r.ContentLength >= 0 && r.ContentLength <= shortLines && r.Header.Get("Content-Encoding") == ""
 }
 
 func unpackingSize(r *http.Request) int64 {
@@ -140,14 +144,21 @@ func (s *sender) Read(p []byte) (int, error) {
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		s.BodyEnded()
 		s.unhookAll()
-	case lapsed(s.ctx) != nil:
-		err = lapsed(s.ctx)
-	case errors.Is(context.Cause(s.ctx), budget.ErrRecalled):
-		err = recalled{s2.Errorf(s2.CodeRateLimited, "the request is cut off: %v: send what is not in again", budget.ErrRecalled)}
 	default:
-		err = duplex.ErrCutShort
+		err = s.interruption()
 	}
 	return n, err
+}
+
+// interruption returns why the body is broken off.
+func (s *sender) interruption() error {
+	switch {
+	case lapsed(s.ctx) != nil:
+		return lapsed(s.ctx)
+	case errors.Is(context.Cause(s.ctx), budget.ErrRecalled):
+		return recalled{s2.Errorf(s2.CodeRateLimited, "the request is cut off: %v: send what is not in again", budget.ErrRecalled)}
+	}
+	return duplex.ErrCutShort
 }
 
 // unhookAll lets the connection read on without a deadline: the answer may take longer than

@@ -2,15 +2,9 @@ package front
 
 import (
 	"context"
-	"io"
-	"math/rand/v2"
+	"hash/fnv"
 	"net/http"
-	"strconv"
-	"time"
 
-	"nova/internal/wait"
-	"nova/prod/front/internal/duplex"
-	"nova/prod/front/internal/forward"
 	"nova/prod/internal/access"
 	"nova/prod/internal/tenant"
 	"nova/prod/s2"
@@ -19,10 +13,6 @@ import (
 // TenantLimits are what each tenant may use of one server: OpenRequests, BytesPerSecond, StreamsPerMinute
 // and StoredBytes. Zero is no limit.
 type TenantLimits = tenant.Limits
-
-// The refusals of a tenant whose clients do not pause by themselves wait one to two times insistentPause. After
-// equal pauses they would all come back at once.
-const insistentPause = 500 * time.Millisecond
 
 // counted is a route whose requests count as open for their tenant.
 func (h *handler) counted(serve route) route {
@@ -34,36 +24,31 @@ func (h *handler) counted(serve route) route {
 		if err != nil {
 			return err
 		}
-		if err := h.Tenants.Open(rights.Tenant); err != nil {
+		kind := rights.KindOf(r.Method)
+		if err := h.Tenants.Open(rights.Tenant, kind); err != nil {
 			return h.refuseUnread(w, r, err)
 		}
-		defer h.Tenants.Close(rights.Tenant)
+		defer h.Tenants.Close(rights.Tenant, kind)
 		return serve(w, r)
 	}
 }
 
-// refuseUnread refuses a request whose body is unread, and discards that for a moment. An HTTP/1 connection
-// that ends with unread bytes is reset, and its client would not learn that nothing was done.
-func (h *handler) refuseUnread(w http.ResponseWriter, r *http.Request, refusal error) error {
-	if r.ProtoMajor > 1 || r.ContentLength == 0 {
-		return refusal
+// checkRate refuses a single batch before it takes memory and time from others, unless it is short.
+func (h *handler) checkRate(r *http.Request, q *request) error {
+	length := r.ContentLength
+	if unpackingSize(r) > 0 {
+		length = -1
 	}
-	duplex.Enable(w, r)
-	h.refuse(w, r, refusal)
-	if http.NewResponseController(w).SetReadDeadline(time.Now().Add(duplex.LastWords)) == nil {
-		_, _ = io.Copy(io.Discard, r.Body) // The connection ends anyway.
+	if q.rights.Tenant == nil || (length >= 0 && length <= s2.SmallBody) {
+		return nil
 	}
-	return nil
+	return h.Tenants.CheckRate(q.rights.Tenant, hashOf(q.At), length)
 }
 
-// paceTenant is delayRefusal for a tenant at its limit, who must not delay the refusals of others.
-func paceTenant(w http.ResponseWriter, r *http.Request, refusal tenant.Refusal) {
-	if refusal.Limit != tenant.StoredBytes {
-		w.Header().Set("Retry-After", strconv.FormatInt(max(1, int64(refusal.RetryIn+999)/1000), 10))
-	}
-	if refusal.Insistent && !forward.IsForwarded(r) {
-		_ = wait.Sleep(r.Context(), insistentPause+rand.N(insistentPause)) // An error means that the client has gone.
-	}
+func hashOf(at Address) uint64 {
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(at.Basin + "/" + at.Stream)) // It never fails.
+	return hash.Sum64()
 }
 
 // AdmitStream counts a stream that a request is about to create for its tenant, or refuses it. One that exists is free.
@@ -82,13 +67,24 @@ type tenantAppender struct {
 	to      Appender
 	tenants *access.Tenants
 	id      *tenant.ID
+	stream  uint64
+	body    *tenant.Body // nil unless the batches are made of lines
+}
+
+func (h *handler) limitAppends(r *http.Request, q *request, to Appender) *tenantAppender {
+	a := &tenantAppender{to: to, tenants: h.Tenants, id: q.rights.Tenant, stream: hashOf(q.At)}
+	if q.media == s2.Text || q.media == s2.Lines {
+		a.body = &tenant.Body{Length: max(r.ContentLength, 0), Short: hasShortLines(r)}
+	}
+	return a
 }
 
 // Add implements Appender.
 func (a *tenantAppender) Add(ctx context.Context, batch *s2.AppendInput) (Promise, error) {
 	bytes := int64(meteredSize(batch) + int(batch.Skip)*s2.SkippedSize)
 	_, trims := trimPoint(batch)
-	if err := a.tenants.Append(a.id, bytes, trims && len(batch.Records) == 1 && batch.Skip == 0); err != nil {
+	makesRoom := trims && len(batch.Records) == 1 && batch.Skip == 0
+	if err := a.tenants.Append(a.id, tenant.Batch{Stream: a.stream, Bytes: bytes, MakesRoom: makesRoom, Of: a.body}); err != nil {
 		return nil, err
 	}
 	promise, err := a.to.Add(ctx, batch)

@@ -79,11 +79,15 @@ func (o *countedOutput) encode(room []byte, b *s2.ReadBatch, last s2.EventID) ([
 
 // countFailure counts an error, unless the client has caused it or has gone.
 func (h *handler) countFailure(r *http.Request, status int, err error) {
+	limit, limited := errors.AsType[*access.LimitError](err)
+	if limited && limit.Relayed {
+		return
+	}
 	failed := status == http.StatusTooManyRequests || status >= 500 && status != http.StatusNotImplemented
 	if failed && h.Usage != nil && r.Context().Err() == nil {
 		h.Usage.CountFailure()
 	}
-	ofClient := errors.As(err, new(recalled)) || errors.As(err, new(*access.LimitError))
+	ofClient := errors.As(err, new(recalled)) || limited
 	if failed && !ofClient && r.Context().Err() == nil {
 		h.Roster.CountFailure(err)
 	}

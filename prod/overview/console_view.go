@@ -64,6 +64,8 @@ var words = template.FuncMap{
 	"star":    func(n daemon.Node) string { return strings.TrimPrefix(starLine(&n, nil), n.Name+"  ") },
 	"when":    When,
 	"number":  number,
+	"limits":  limitLines,
+	"by":      refusedBy,
 	"count":   func(n int64) string { return number(uint64(n)) },
 	"class":   func(v any) string { return strings.ReplaceAll(fmt.Sprint(v), " ", "-") },
 }

@@ -50,6 +50,8 @@ type Usage struct {
 	Waits   waits.Shortages `json:"waits,omitempty"` // of all stars
 
 	Tenants []tenant.Use `json:"busiest_tenants,omitempty"`
+	// Limits are those of one server, and the refusals of all since they started.
+	Limits tenant.Totals `json:"tenant_limits,omitzero"`
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 
@@ -147,6 +149,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		u.MostRows = max(u.MostRows, r.MostRows)
 		u.Waits.Add(r.Waits)
 		u.Tenants = append(u.Tenants, r.Tenants...)
+		u.Limits = tenant.Totals{Values: cmp.Or(u.Limits.Values, r.Limits.Values), Refused: u.Limits.Refused.Plus(r.Limits.Refused)}
 		u.Files = append(u.Files, r.Files...)
 		for kind, rate := range r.Requests {
 			u.Requests[kind] += rate

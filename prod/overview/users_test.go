@@ -20,8 +20,12 @@ func TestTheLargestStreamsAndTheBusiestTenantsAreNamed(t *testing.T) {
 			b.append(fmt.Sprint("<i>", i), strings.Repeat("x", 100*(1+i*7%11)))
 		}
 		b.delete(b.append("deleted", strings.Repeat("x", 50_000)))
-		for _, name := range []string{"a", "<b>\n", "<b>\n"} {
-			b.must(b.cluster.BasinUsage().Tenants.Open(&tenant.ID{Basin: "b", Stream: name}))
+		tenants := &b.cluster.BasinUsage().Tenants
+		tenants.Limit(b.ctx, tenant.Limits{OpenRequests: 2, BytesPerSecond: 1 << 20}, nil, nil)
+		for i, name := range []string{"a", "<b>\n", "<b>\n", "<b>\n"} {
+			if err := tenants.Open(&tenant.ID{Basin: "b", Stream: name}, tenant.Read); (err != nil) != (i == 3) {
+				t.Errorf("request %d: %v", i, err)
+			}
 		}
 		b.cluster.ReportUsage()
 		time.Sleep(time.Duration(4*b.config.Dials.PollEvery) * time.Millisecond)
@@ -37,8 +41,9 @@ func TestTheLargestStreamsAndTheBusiestTenantsAreNamed(t *testing.T) {
 			console.ServeHTTP(page, httptest.NewRequest("GET", ConsolePath+part, nil))
 		}
 		for text, wanted := range map[string][]string{
-			printed.String():   {"largest       b/<i>3: ", `busy tenants  b/<b>\n: 2 open`, "b/a: 1 open"},
-			page.Body.String(): {">b/&lt;i&gt;3<", ">b/&lt;b&gt;\n<"},
+			printed.String(): {"largest       b/<i>3: ", `busy tenants  b/<b>\n: 2 open`, "b/a: 1 open",
+				"1 refused by open-requests", "tenant limits open-requests=2: 1 refusal since", "bytes-per-second=1.0 MiB: 0 refusals"},
+			page.Body.String(): {">b/&lt;i&gt;3<", ">b/&lt;b&gt;\n<", ">1 by open-requests<", ">open-requests=2: 1 refusal since"},
 		} {
 			for _, want := range wanted {
 				if !strings.Contains(text, want) {

@@ -107,10 +107,10 @@ func TestALargeBatchIsRefusedBeforeItIsDecoded(t *testing.T) {
 		s.expect(alice, "PUT /streams/a", "", 201, "")
 		s.expect(alice, "POST /streams/a/records", batchOfSize(390_000), 200, "")
 		answer := s.send(1, alice, "POST /streams/a/records", strings.NewReader(strings.Repeat("?", 1<<20)), s2.JSON)
-		if text := s.body(answer); answer.Header.Get("Retry-After") != "3" || !strings.Contains(text, "bytes-per-second=100000") {
+		if text := s.body(answer); answer.Header.Get("Retry-After") != "1" || !strings.Contains(text, "bytes-per-second=100000") {
 			t.Errorf("%v %s", answer.Header, text)
 		}
-		time.Sleep(3 * time.Second)
+		time.Sleep(time.Second) // The refusal was held for two.
 		s.expect(alice, "POST /streams/a/records", batchOfSize(390_000), 200, "")
 	})
 }

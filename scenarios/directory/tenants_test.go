@@ -26,13 +26,18 @@ type tenant struct {
 }
 
 func (r *rig) newTenant(server *fleet.Process, prefix string) *tenant {
+	return r.issueTenant(r.client(server), server.URL, &http.Transport{MaxIdleConnsPerHost: 256}, prefix)
+}
+
+// issueTenant returns a tenant that has the stream "1".
+func (r *rig) issueTenant(admin *client.Client, url string, over *http.Transport, prefix string) *tenant {
 	scope := s2.Scope{
 		Basins: &s2.ResourceSet{Exact: new(client.DefaultBasin)}, Streams: &s2.ResourceSet{Prefix: &prefix},
-		Ops: []s2.Op{s2.OpAppend, s2.OpCreateStream},
+		Ops: []s2.Op{s2.OpAppend, s2.OpCreateStream, s2.OpRead},
 	}
-	token, err := r.client(server).IssueToken(r.t.Context(), s2.TokenInfo{ID: prefix, Scope: scope, AutoPrefixStreams: true})
+	token, err := admin.IssueToken(r.t.Context(), s2.TokenInfo{ID: prefix, Scope: scope, AutoPrefixStreams: true})
 	must(r.t, err)
-	t := &tenant{url: server.URL, token: token, over: &http.Transport{MaxIdleConnsPerHost: 256}}
+	t := &tenant{url: url, token: token, over: over}
 	must(r.t, t.create(r.t.Context()))
 	return t
 }
@@ -66,6 +71,12 @@ func (t *tenant) appender(size int) func(context.Context) error {
 	return func(ctx context.Context) error { return t.post(ctx, "/1/records", s2.Protobuf, bytes.NewReader(batch)) }
 }
 
+var megabyteOfLines = strings.Repeat(strings.Repeat("x", 999)+"\n", 1000)
+
+func (t *tenant) postLines(ctx context.Context) error {
+	return t.post(ctx, "/1/records", s2.Text, strings.NewReader(megabyteOfLines))
+}
+
 // holdSession keeps a session open for a second.
 func (t *tenant) holdSession(ctx context.Context) error {
 	body, to := io.Pipe()
@@ -78,7 +89,7 @@ func (t *tenant) holdSession(ctx context.Context) error {
 func (t *tenant) flood(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var clients sync.WaitGroup
-	for n, send := range map[int]func(context.Context) error{32: t.appender(256 << 10), 64: t.holdSession, 16: t.create} {
+	for n, send := range map[int]func(context.Context) error{32: t.appender(256 << 10), 64: t.holdSession, 16: t.create, 12: t.postLines} {
 		for i := range n {
 			clients.Go(func() {
 				time.Sleep(time.Second * time.Duration(i) / time.Duration(n))
@@ -114,17 +125,21 @@ func (t *tenant) work(b *testing.B) []time.Duration {
 	return latencies
 }
 
-// BenchmarkFloodingTenant compares a tenant's appends alone, and while another floods bytes, sessions and creates.
+// BenchmarkFloodingTenant compares a tenant's appends alone, and while another floods bytes, lines, sessions and
+// creates. It also reports the live heap during the flood, and the peak of all memory.
 func BenchmarkFloodingTenant(b *testing.B) {
 	r := newRig(b)
-	server := r.start(r.server("data", "--tenant-limits", "open-requests=50,bytes-per-second=1MiB,streams-per-minute=60,stored-bytes=1GiB"))
+	server := r.start(r.server("data", "--tenant-limits", "open-requests=50,bytes-per-second=1MiB,streams-per-minute=10,stored-bytes=1GiB"))
 	quiet, flooder := r.newTenant(server, "quiet/"), r.newTenant(server, "flooder/")
 	quiet.work(b) // It uses up the slots that an idle server has saved.
 	var alone, beside []time.Duration
+	var liveAlone, liveBeside int64
 	for range 3 {
 		alone = append(alone, quiet.work(b)...)
+		liveAlone = max(liveAlone, server.LiveMiB())
 		stop := flooder.flood(b.Context())
 		beside = append(beside, quiet.work(b)...)
+		liveBeside = max(liveBeside, server.LiveMiB())
 		stop()
 	}
 	status := r.run(true, "busy tenants  nova-default/flooder/*", "status", "--data", r.path("data"))
@@ -137,5 +152,8 @@ func BenchmarkFloodingTenant(b *testing.B) {
 	b.ReportMetric(p99(beside), "beside-p99-ms")
 	b.ReportMetric(p99(beside)/p99(alone), "beside/alone")
 	b.ReportMetric(float64(flooder.refused.Load()), "refusals")
+	b.ReportMetric(float64(liveAlone), "alone-live-MiB")
+	b.ReportMetric(float64(liveBeside), "beside-live-MiB")
+	b.ReportMetric(float64(server.PeakMiB()), "peak-MiB")
 	b.ReportMetric(0, "ns/op")
 }

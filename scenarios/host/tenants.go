@@ -26,7 +26,9 @@ type flood struct {
 	limits front.TenantLimits
 	tokens []*user
 
-	open, created, batches int64
+	created, batches int64
+	open             map[string]int64 // by method: reads and sessions have their own places
+	method           string           // of its present request
 }
 
 // explains reports whether a refusal names a limit that the tenant may have reached.
@@ -35,7 +37,7 @@ func (f *flood) explains(err error) bool {
 		return s2.HasCode(err, code) && strings.Contains(err.Error(), limit+"=")
 	}
 	most := f.batches * (floodBytes + floodOverhead)
-	return is(s2.CodeRateLimited, "open-requests") && f.open >= f.limits.OpenRequests ||
+	return is(s2.CodeRateLimited, "open-requests") && f.open[f.method] >= f.limits.OpenRequests ||
 		is(s2.CodeRateLimited, "streams-per-minute") && f.created >= f.limits.StreamsPerMinute ||
 		is(s2.CodeRateLimited, "bytes-per-second") && most >= f.limits.BytesPerSecond ||
 		is(s2.CodeQuotaExhausted, "stored-bytes") && most >= f.limits.StoredBytes
@@ -75,14 +77,16 @@ func (c *crowd) floodAsATenant() {
 }
 
 func (f *flood) holdRequests(t *topic, meanwhile func()) {
+	f.open = map[string]int64{}
 	defer func() {
 		time.Sleep(time.Second) // The stars notice the ends.
-		f.open = 0
+		f.open = nil
 	}()
-	for range f.limits.OpenRequests + 3 {
+	for range 2*f.limits.OpenRequests + 3 {
 		u := f.anyToken()
 		var x *exchange
-		if u.oneIn(2) {
+		f.method = pick(u.rng, http.MethodPost, http.MethodGet)
+		if f.method == http.MethodPost {
 			x = u.openSession(t).exchange
 		} else {
 			header := []string{"Accept", s2.Events.ContentType()}
@@ -90,10 +94,10 @@ func (f *flood) holdRequests(t *topic, meanwhile func()) {
 		}
 		defer x.close()
 		x.judgeRefusal()
-		x.expect(func(*ledger, window) bool { return f.open < f.limits.OpenRequests })
+		x.expect(func(*ledger, window) bool { return f.open[f.method] < f.limits.OpenRequests })
 		u.require(time.Since(x.began) < servedWithin, "%s: the answer took %v", x.what, time.Since(x.began))
 		if x.err == nil {
-			f.open++
+			f.open[f.method]++
 		}
 	}
 	meanwhile()

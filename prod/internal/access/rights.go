@@ -2,6 +2,7 @@
 package access
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -92,6 +93,21 @@ func (g Grant) covers(want Grant) bool {
 // Holds reports whether one of the wanted operations is allowed on all the wanted resources.
 func (r Rights) Holds(want Grant) bool {
 	return slices.ContainsFunc(r.Grants, func(g Grant) bool { return g.covers(want) })
+}
+
+// readOps change nothing.
+var readOps = func() Ops {
+	read := &s2.ReadWrite{Read: true}
+	return OpsOf(s2.Scope{OpGroups: &s2.OpGroups{Account: read, Basin: read, Stream: read}}.Allowed()...)
+}()
+
+// KindOf returns how a request counts that is no read of records. The writes of a token that may only read
+// count as reads, because some of them stay open until their body has come.
+func (r Rights) KindOf(method string) tenant.Kind {
+	if method == http.MethodGet || r.Holds(Grant{Ops: ^readOps}) {
+		return tenant.Other
+	}
+	return tenant.Read
 }
 
 // Check refuses unless one of the operations is allowed on a stream. An empty name is not checked:

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -26,6 +27,7 @@ type Tenants struct {
 	accounts tenant.Accounts
 	epoch    time.Time // of the first request of a tenant
 	measurer func()    // starts then; or nil
+	log      *slog.Logger
 }
 
 // Measure returns the bytes that a tenant stores.
@@ -33,31 +35,43 @@ type Measure func(context.Context, tenant.ID) (int64, error)
 
 // Limit sets the limits before the first request. Measurements end with life.
 func (t *Tenants) Limit(life context.Context, limits tenant.Limits, measure Measure, log *slog.Logger) {
-	t.accounts.Limits = limits
+	t.accounts.Limits, t.log = limits, cmp.Or(log, slog.New(slog.DiscardHandler))
+	var inForce []slog.Attr
+	for _, limit := range tenant.AllLimits {
+		if value := tenant.PerLimit(limits).Of(limit); value > 0 {
+			inForce = append(inForce, slog.Int64(string(limit), value))
+		}
+	}
+	if inForce != nil {
+		t.log.LogAttrs(life, slog.LevelInfo, "each tenant is limited", inForce...)
+	}
 	if limits.StoredBytes > 0 {
-		t.measurer = func() { t.keepMeasuring(life, measure, log) }
+		t.measurer = func() { t.keepMeasuring(life, measure, t.log) }
 	}
 }
 
 // LimitError is the refusal of a tenant's request. It wraps the *s2.Error for the client.
 type LimitError struct {
 	tenant.Refusal
-	answer error
+	At      time.Time // from which RetryIn counts
+	Answer  error
+	Relayed bool // another server has refused and counted it, and only RetryIn is known
 }
 
-func (e *LimitError) Error() string { return e.answer.Error() }
-func (e *LimitError) Unwrap() error { return e.answer }
+func (e *LimitError) Error() string { return e.Answer.Error() }
+func (e *LimitError) Unwrap() error { return e.Answer }
 
 func newLimitError(id tenant.ID, r tenant.Refusal) error {
 	code, advice := s2.CodeRateLimited, "try again later"
 	switch r.Limit {
 	case tenant.OpenRequests:
-		advice = "end a session or a read, and try again"
+		advice = "end a request of the same kind (reads count apart from all others), and try again"
 	case tenant.StoredBytes:
 		code, advice = s2.CodeQuotaExhausted, "delete or trim streams"
 	case tenant.BytesPerSecond, tenant.StreamsPerMinute:
 	}
-	return &LimitError{r, s2.Errorf(code, "tenant %q has reached its limit %s=%d (--tenant-limits): %s", id, r.Limit, r.Value, advice)}
+	answer := s2.Errorf(code, "tenant %q has reached its limit %s=%d (--tenant-limits): %s", id, r.Limit, r.Value, advice)
+	return &LimitError{Refusal: r, At: time.Now(), Answer: answer}
 }
 
 // now is monotonic. t.mu is held.
@@ -76,28 +90,46 @@ func (t *Tenants) decide(id *tenant.ID, rule func(tenant.ID, core.Ms) *tenant.Re
 	}
 	refusal := rule(*id, t.now())
 	t.mu.Unlock()
-	if refusal != nil {
-		return newLimitError(*id, *refusal)
+	if refusal == nil {
+		return nil
 	}
-	return nil
+	if refusal.Logged {
+		t.log.Warn("a tenant is refused at its limit (--tenant-limits)", "tenant", id.String(), "limit", string(refusal.Limit), "value", refusal.Value)
+	}
+	return newLimitError(*id, *refusal)
 }
 
 // Open counts a request until Close, unless it is refused.
-func (t *Tenants) Open(id *tenant.ID) error { return t.decide(id, t.accounts.Open) }
+func (t *Tenants) Open(id *tenant.ID, kind tenant.Kind) error {
+	return t.decide(id, func(id tenant.ID, now core.Ms) *tenant.Refusal { return t.accounts.Open(id, kind, now) })
+}
 
 // Close ends a request that Open has admitted.
-func (t *Tenants) Close(id *tenant.ID) {
+func (t *Tenants) Close(id *tenant.ID, kind tenant.Kind) {
 	if id != nil {
-		t.locked(func() { t.accounts.Close(*id) })
+		t.locked(func() { t.accounts.Close(*id, kind) })
 	}
 }
 
-// CheckRate refuses a tenant whose next batch would be too early.
-func (t *Tenants) CheckRate(id *tenant.ID) error { return t.decide(id, t.accounts.CheckRate) }
+// CheckRate refuses a batch that is too early by the length of its request, which is negative if unknown.
+func (t *Tenants) CheckRate(id *tenant.ID, stream uint64, length int64) error {
+	return t.decide(id, func(id tenant.ID, now core.Ms) *tenant.Refusal { return t.accounts.CheckRate(id, stream, length, now) })
+}
 
 // Append counts a batch, unless it is refused.
-func (t *Tenants) Append(id *tenant.ID, bytes int64, makesRoom bool) error {
-	return t.decide(id, func(id tenant.ID, now core.Ms) *tenant.Refusal { return t.accounts.Append(id, bytes, makesRoom, now) })
+func (t *Tenants) Append(id *tenant.ID, b tenant.Batch) error {
+	return t.decide(id, func(id tenant.ID, now core.Ms) *tenant.Refusal { return t.accounts.Append(id, b, now) })
+}
+
+// Pace waits until the next portion of a body of lines may be read. It fails only if ctx ends.
+func (t *Tenants) Pace(ctx context.Context, id tenant.ID, body *tenant.Body) error {
+	var debt core.Ms
+	t.locked(func() { debt = t.accounts.BeginWait(id, body, t.now()) })
+	defer t.locked(func() { t.accounts.EndWait(id) })
+	if debt == 0 {
+		return nil
+	}
+	return wait.Sleep(ctx, time.Duration(debt)*time.Millisecond)
 }
 
 // NotStored takes a batch that has failed out of the stored bytes.
@@ -118,6 +150,12 @@ func (t *Tenants) Busiest() []tenant.Use {
 	var uses []tenant.Use
 	t.locked(func() { uses = t.accounts.Uses(t.now()) })
 	return tenant.Busiest(uses)
+}
+
+// Totals returns the limits and their refusals.
+func (t *Tenants) Totals() (totals tenant.Totals) {
+	t.locked(func() { totals = t.accounts.Totals() })
+	return totals
 }
 
 func (t *Tenants) locked(f func()) {

@@ -12,10 +12,12 @@ const (
 	second core.Ms = 1000
 	minute         = 60 * second
 
-	// maxIdle bounds the accounts without an open request. Each takes about 500 bytes beside its names.
+	// maxIdle bounds the accounts without an open request. Each takes about 600 bytes beside its names and turns.
 	maxIdle = 1 << 14
 	// quickRefusals a second are not insistent.
 	quickRefusals = 20
+	// The log has a tenant's first refusal by each limit in a minute, up to loggedRefusals a minute in all.
+	loggedRefusals = 10
 
 	// A tenant that appends is measured so often: above half of its limit, and below.
 	measureLarge, measureSmall = 10 * second, minute
@@ -32,16 +34,23 @@ type Accounts struct {
 
 	byID       map[ID]*account
 	busy, idle list.List // of *account; idle has the least recently used first
+
+	refused PerLimit // since the start
+	logged  bucket
 }
 
 type account struct {
 	id    ID
 	place *list.Element
-	open  int64
+	open  [2]int64 // by Kind
 	used  core.Ms
 
 	bytes, streams, refusals bucket
 	current, previous        Use // of the minute of used, and the one before
+
+	small   bucket // the small batches that have passed during a debt
+	turns   []turn // their bytes are part of bytes
+	waiting int    // bodies of lines
 
 	stored     int64 // the estimate
 	unmeasured int64 // the part of it that was appended since the last measurement
@@ -98,61 +107,63 @@ func (all *Accounts) makeIdle(a *account) {
 	}
 }
 
-func (a *account) refuse(limit Limit, value int64, retryIn core.Ms) *Refusal {
-	a.current.Refused++
-	insistent := a.refusals.wait(a.used, quickRefusals, second) > 0
-	if !insistent {
+func (a *account) isInsistent() bool { return a.refusals.wait(a.used, quickRefusals, second) > 0 }
+
+func (a *account) allOpen() int64 { return a.open[Other] + a.open[Read] }
+
+func (all *Accounts) refuse(a *account, limit Limit, retryIn core.Ms) *Refusal {
+	r := &Refusal{Limit: limit, Value: PerLimit(all.Limits).Of(limit), RetryIn: retryIn, Insistent: a.isInsistent()}
+	if !r.Insistent {
 		a.refusals.level++
 	}
-	return &Refusal{limit, value, retryIn, insistent}
+	r.Logged = a.current.RefusedBy.Of(limit) == 0 && all.logged.wait(a.used, loggedRefusals, minute) == 0
+	if r.Logged {
+		all.logged.level++
+	}
+	a.current.Refused++
+	*a.current.RefusedBy.field(limit)++
+	*all.refused.field(limit)++
+	return r
 }
 
+// Totals returns the limits and their refusals.
+func (all *Accounts) Totals() Totals { return Totals{PerLimit(all.Limits), all.refused} }
+
 // Open counts a request until Close, unless it is refused.
-func (all *Accounts) Open(id ID, now core.Ms) *Refusal {
+func (all *Accounts) Open(id ID, kind Kind, now core.Ms) *Refusal {
 	a := all.touch(id, now)
 	a.current.Requests++
-	if limit := all.Limits.OpenRequests; limit > 0 && a.open >= limit {
-		return a.refuse(OpenRequests, limit, 0)
+	if limit := all.Limits.OpenRequests; limit > 0 && a.open[kind] >= limit {
+		return all.refuse(a, OpenRequests, 0)
 	}
-	if a.open == 0 {
+	if a.allOpen() == 0 {
 		a.place = all.busy.PushBack(all.idle.Remove(a.place))
 	}
-	a.open++
+	a.open[kind]++
 	return nil
 }
 
 // Close ends a request that Open has admitted.
-func (all *Accounts) Close(id ID) {
+func (all *Accounts) Close(id ID, kind Kind) {
 	a := all.byID[id]
-	a.open--
-	if a.open == 0 {
+	a.open[kind]--
+	if a.allOpen() == 0 {
 		all.busy.Remove(a.place)
 		all.makeIdle(a)
 	}
 }
 
-// CheckRate refuses a tenant whose next batch would be too early, whatever it holds.
-func (all *Accounts) CheckRate(id ID, now core.Ms) *Refusal {
-	a := all.touch(id, now)
-	if wait := a.bytes.wait(now, all.Limits.BytesPerSecond, second); wait > 0 {
-		return a.refuse(BytesPerSecond, all.Limits.BytesPerSecond, wait)
-	}
-	return nil
-}
-
 // Append counts a batch, unless it is refused. A batch may cross a limit, since it may be larger than that.
-// One that makes room passes the limit on stored bytes.
-func (all *Accounts) Append(id ID, bytes int64, makesRoom bool, now core.Ms) *Refusal {
+func (all *Accounts) Append(id ID, b Batch, now core.Ms) *Refusal {
 	a := all.touch(id, now)
-	if all.isFull(a) && !makesRoom {
-		return a.refuse(StoredBytes, all.Limits.StoredBytes, 0)
+	if all.isFull(a) && !b.MakesRoom {
+		return all.refuse(a, StoredBytes, 0)
 	}
-	if refusal := all.CheckRate(id, now); refusal != nil {
+	if refusal := all.chargeBatch(a, b); refusal != nil {
 		return refusal
 	}
-	a.bytes.level += float64(bytes)
-	a.current.AppendedBytes += bytes
-	a.stored, a.unmeasured, a.wanted = a.stored+bytes, a.unmeasured+bytes, true
+	a.current.AppendedBytes += b.Bytes
+	a.stored, a.unmeasured, a.wanted = a.stored+b.Bytes, a.unmeasured+b.Bytes, true
 	return nil
 }
 
@@ -168,10 +179,10 @@ func (all *Accounts) NotStored(id ID, bytes int64) {
 func (all *Accounts) Create(id ID, now core.Ms) *Refusal {
 	a := all.touch(id, now)
 	if all.isFull(a) {
-		return a.refuse(StoredBytes, all.Limits.StoredBytes, 0)
+		return all.refuse(a, StoredBytes, 0)
 	}
 	if wait := a.streams.wait(now, all.Limits.StreamsPerMinute, minute); wait > 0 {
-		return a.refuse(StreamsPerMinute, all.Limits.StreamsPerMinute, wait)
+		return all.refuse(a, StreamsPerMinute, wait)
 	}
 	a.streams.level++
 	a.wanted = true
@@ -223,7 +234,7 @@ func (all *Accounts) Measured(id ID, bytes int64, now core.Ms) {
 func (all *Accounts) Uses(now core.Ms) (uses []Use) {
 	for a := range all.each() {
 		current, previous := a.minutes(now)
-		if u := (Use{Open: a.open}).plus(current).plus(previous); u != (Use{}) {
+		if u := (Use{Open: a.allOpen()}).plus(current).plus(previous); u != (Use{}) {
 			u.Tenant = a.id.String()
 			uses = append(uses, u)
 		}

@@ -20,15 +20,15 @@ func TestNoIntervalExceedsTheRateAndARetryInTimePasses(t *testing.T) {
 		for range 40 {
 			now += core.Ms(rapid.Int64Range(0, 1500).Draw(t, "pause"))
 			bytes := rapid.Int64Range(1, 3000).Draw(t, "bytes")
-			if refusal := all.Append(alice, bytes, false, now); refusal != nil {
+			if refusal := all.Append(alice, Batch{Bytes: bytes}, now); refusal != nil {
 				now += refusal.RetryIn + 1
-				if again := all.Append(alice, bytes, false, now); again != nil {
+				if again := all.Append(alice, Batch{Bytes: bytes}, now); again != nil {
 					t.Fatalf("%+v follows %+v", again, refusal)
 				}
 			}
 			since[now] += 0
 			for from, sum := range since {
-				if sum > limit*int64(now-from+second)/1000 {
+				if isSmall := bytes <= limit/smallPart; !isSmall && sum > limit*int64(now-from+second)/1000 {
 					t.Fatalf("a batch passes after %d bytes in %d ms", sum, now-from)
 				}
 				since[from] += bytes
@@ -39,16 +39,16 @@ func TestNoIntervalExceedsTheRateAndARetryInTimePasses(t *testing.T) {
 
 func TestOnlyIdleAccountsAreForgotten(t *testing.T) {
 	all := Accounts{Limits: Limits{OpenRequests: 1}}
-	all.Open(alice, 0)
+	all.Open(alice, Other, 0)
 	for i := range 2 * maxIdle {
 		id := ID{Stream: fmt.Sprint(i)}
-		if refusal := all.Open(id, 0); refusal != nil {
+		if refusal := all.Open(id, Other, 0); refusal != nil {
 			t.Fatalf("tenant %d: %+v", i, refusal)
 		}
-		all.Close(id)
+		all.Close(id, Other)
 	}
 	for i := range 2 * quickRefusals {
-		if refusal := all.Open(alice, 0); refusal == nil || refusal.Insistent != (i >= quickRefusals) {
+		if refusal := all.Open(alice, Other, 0); refusal == nil || refusal.Insistent != (i >= quickRefusals) {
 			t.Fatalf("request %d beyond the limit: %+v", i, refusal)
 		}
 	}
@@ -73,8 +73,8 @@ func TestTheEstimateOfStoredBytes(t *testing.T) {
 		"deleted":                  {100, []int64{100, 0}, false},
 	} {
 		all, now := Accounts{Limits: Limits{StoredBytes: 100}}, core.Ms(0)
-		all.Open(bob, now)
-		all.Append(alice, c.appended, false, now)
+		all.Open(bob, Other, now)
+		all.Append(alice, Batch{Bytes: c.appended}, now)
 		for _, bytes := range c.measured {
 			if due := all.Due(now); len(due) != 1 || due[0] != alice {
 				t.Errorf("%s: %v are due", name, due)
@@ -85,8 +85,48 @@ func TestTheEstimateOfStoredBytes(t *testing.T) {
 				t.Errorf("%s: %v are due too early", name, due)
 			}
 		}
-		if refusal := all.Append(alice, 1, false, now); (refusal != nil) != c.full {
+		if refusal := all.Append(alice, Batch{Bytes: 1}, now); (refusal != nil) != c.full {
 			t.Errorf("%s: %+v", name, refusal)
 		}
+	}
+}
+
+func TestReadsAndOtherRequestsHaveTheirOwnPlaces(t *testing.T) {
+	all := Accounts{Limits: Limits{OpenRequests: 2}}
+	for _, kind := range []Kind{Read, Other} {
+		for i := range 3 {
+			if refusal := all.Open(alice, kind, 0); (refusal != nil) != (i == 2) {
+				t.Errorf("request %d of kind %d: %+v", i, kind, refusal)
+			}
+		}
+	}
+	all.Close(alice, Read)
+	if all.Open(alice, Other, 0) == nil || all.Open(alice, Read, 0) != nil {
+		t.Error("the end of a read makes room for the wrong kind")
+	}
+}
+
+func TestEveryRefusalIsCountedAndFewAreLogged(t *testing.T) {
+	all := Accounts{Limits: Limits{OpenRequests: 1, StreamsPerMinute: 1}}
+	logged := func(id ID, now core.Ms) (n int) {
+		for range 100 {
+			for _, refusal := range []*Refusal{all.Open(id, Read, now), all.Create(id, now)} {
+				if refusal != nil && refusal.Logged {
+					n++
+				}
+			}
+		}
+		return n
+	}
+	if first, again, later := logged(alice, 0), logged(alice, second), logged(alice, minute); first != 2 || again != 0 || later != 2 {
+		t.Errorf("of one tenant, %d, %d and %d refusals are logged", first, again, later)
+	}
+	ofMany := 0
+	for i := range 100 {
+		ofMany += logged(ID{Stream: fmt.Sprint(i)}, 10*minute)
+	}
+	want := Totals{Values: PerLimit(all.Limits), Refused: PerLimit{OpenRequests: 299 + 9900, StreamsPerMinute: 298 + 9900}}
+	if ofMany != loggedRefusals || all.Totals() != want {
+		t.Errorf("of many tenants, %d refusals are logged, and the totals are %+v", ofMany, all.Totals())
 	}
 }

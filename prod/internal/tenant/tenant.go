@@ -31,6 +31,52 @@ func (id ID) String() string {
 // Limits apply to each tenant. Zero is no limit.
 type Limits struct{ OpenRequests, BytesPerSecond, StreamsPerMinute, StoredBytes int64 }
 
+// PerLimit has a number for each limit: its value, or its refusals.
+type PerLimit struct {
+	OpenRequests     int64 `json:"open_requests,omitempty"`
+	BytesPerSecond   int64 `json:"bytes_per_second,omitempty"`
+	StreamsPerMinute int64 `json:"streams_per_minute,omitempty"`
+	StoredBytes      int64 `json:"stored_bytes,omitempty"`
+}
+
+// Of returns the number of a limit.
+func (p PerLimit) Of(limit Limit) int64 { return *p.field(limit) }
+
+func (p *PerLimit) field(limit Limit) *int64 {
+	switch limit {
+	case OpenRequests:
+		return &p.OpenRequests
+	case BytesPerSecond:
+		return &p.BytesPerSecond
+	case StreamsPerMinute:
+		return &p.StreamsPerMinute
+	default:
+		return &p.StoredBytes
+	}
+}
+
+// Plus adds the numbers of each limit.
+func (p PerLimit) Plus(q PerLimit) PerLimit {
+	for _, limit := range AllLimits {
+		*p.field(limit) += q.Of(limit)
+	}
+	return p
+}
+
+// Totals is the limits in force, and their refusals since the start.
+type Totals struct {
+	Values  PerLimit `json:"values"`
+	Refused PerLimit `json:"refused"`
+}
+
+// Kind is one of the two counts of open requests. With a single count, a stream's viewers could lock out its publisher.
+type Kind int
+
+const (
+	Other Kind = iota
+	Read
+)
+
 // Limit is the name of one of the Limits, as the flag has it.
 type Limit string
 
@@ -41,6 +87,9 @@ const (
 	StoredBytes      Limit = "stored-bytes"
 )
 
+// AllLimits has them in the order of the flag's example.
+var AllLimits = []Limit{OpenRequests, BytesPerSecond, StreamsPerMinute, StoredBytes}
+
 // Refusal is a limit that a tenant has reached.
 type Refusal struct {
 	Limit   Limit
@@ -48,6 +97,8 @@ type Refusal struct {
 	RetryIn core.Ms // 0: time alone does not end it
 	// Insistent says that the tenant is refused many times a second, so its clients do not pause by themselves.
 	Insistent bool
+	// Logged says that it is one of the few that the log reports.
+	Logged bool
 }
 
 // Use is a tenant's open requests, and what it has done in this minute and the one before.
@@ -57,10 +108,12 @@ type Use struct {
 	Requests      int64  `json:"requests"`
 	AppendedBytes int64  `json:"appended_bytes"`
 	Refused       int64  `json:"refused"`
+
+	RefusedBy PerLimit `json:"refused_by,omitzero"`
 }
 
 func (u Use) plus(v Use) Use {
-	return Use{u.Tenant, u.Open + v.Open, u.Requests + v.Requests, u.AppendedBytes + v.AppendedBytes, u.Refused + v.Refused}
+	return Use{u.Tenant, u.Open + v.Open, u.Requests + v.Requests, u.AppendedBytes + v.AppendedBytes, u.Refused + v.Refused, u.RefusedBy.Plus(v.RefusedBy)}
 }
 
 // mostNamed bounds the result of Busiest.

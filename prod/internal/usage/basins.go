@@ -12,6 +12,7 @@ import (
 	"nova/internal/retry"
 	"nova/prod/exec"
 	"nova/prod/internal/access"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -26,7 +27,7 @@ type Basins struct {
 // report adds the traffic and the busiest tenants to a process's report.
 func (b *Basins) report(r *Report) {
 	b.Meter.report(r)
-	r.Tenants = b.Tenants.Busiest()
+	r.Tenants, r.Limits = b.Tenants.Busiest(), b.Tenants.Totals()
 }
 
 // readTries are those of any other read for which a client waits.
@@ -60,7 +61,20 @@ var (
 	reads         = prometheus.NewDesc("nova_basin_reads_total", "Reads that this process has served; a session or a follower counts once", basinLabel, nil)
 	readBytes     = prometheus.NewDesc("nova_basin_read_bytes_total", "Metered bytes of the records that this process has sent to readers", basinLabel, nil)
 	storedBytes   = prometheus.NewDesc("nova_basin_stored_bytes", "Bytes that one copy of a basin's records takes in the buckets: the same in every auditor", basinLabel, nil)
+
+	limitLabel     = []string{"limit"}
+	tenantLimit    = prometheus.NewDesc("nova_tenant_limit", "The value of each of --tenant-limits; 0 is no limit", limitLabel, nil)
+	tenantRefusals = prometheus.NewDesc("nova_tenant_refusals_total", "Requests and batches that one of --tenant-limits has refused", limitLabel, nil)
 )
+
+// collectLimits sends the limits of tenants, and their refusals.
+func (b *Basins) collectLimits(to chan<- prometheus.Metric) {
+	limits := b.Tenants.Totals()
+	for _, limit := range tenant.AllLimits {
+		to <- prometheus.MustNewConstMetric(tenantLimit, prometheus.GaugeValue, float64(limits.Values.Of(limit)), string(limit))
+		to <- prometheus.MustNewConstMetric(tenantRefusals, prometheus.CounterValue, float64(limits.Refused.Of(limit)), string(limit))
+	}
+}
 
 // collect sends the counters, and the sizes if they are wanted. It does not wait for a measurement.
 func (b *Basins) collect(to chan<- prometheus.Metric, withSizes bool) {

@@ -37,7 +37,7 @@ func SecondsLeft(s core.Space, growth float64) float64 {
 
 // Describe implements prometheus.Collector.
 func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, diskFree, diskReserve, badFiles, badBuckets, credentials, appends, appendedBytes, reads, readBytes, storedBytes} {
+	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, diskFree, diskReserve, badFiles, badBuckets, credentials, appends, appendedBytes, reads, readBytes, storedBytes, tenantLimit, tenantRefusals} {
 		to <- d
 	}
 	m.Waits.Describe(to)
@@ -71,6 +71,7 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	}
 	m.Waits.Collect(to)
 	m.Basins.collect(to, m.CountsRows())
+	m.Basins.collectLimits(to)
 	m.mu.Lock()
 	rows := m.rows
 	m.mu.Unlock()

@@ -40,7 +40,8 @@ type Report struct {
 	Latency Latency               `json:"append_latency,omitempty"`
 	Basins  map[string]s2.Traffic `json:"basins,omitempty"`
 
-	Tenants []tenant.Use `json:"tenants,omitempty"` // the busiest
+	Tenants []tenant.Use  `json:"tenants,omitempty"` // the busiest
+	Limits  tenant.Totals `json:"tenant_limits,omitzero"`
 
 	Waits waits.Shortages `json:"waits,omitempty"`
 }

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"nova/prod/front/internal/duplex"
+	"nova/prod/internal/access"
 	"nova/prod/internal/resolve"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
@@ -187,6 +188,11 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 			if rest, err = f.takeRefusal(ctx, answer); err != nil {
 				return err
 			}
+			if body != nil { // The caller holds this refusal back, once it has returned the batch's memory.
+				if err := takeLimit(answer); err != nil {
+					return err
+				}
+			}
 			up.KeepConnection(w.Header())
 			if session && answer.StatusCode == http.StatusOK {
 				answer.Body = &acks{Closer: answer.Body, from: bufio.NewReader(answer.Body), upload: up}
@@ -204,7 +210,7 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 	case rest != "":
 		w.Header().Del(http.TrailerPrefix + restHeader)
 		return rest, ErrMoved
-	case failed == nil || DidNothing(failed):
+	case failed == nil || DidNothing(failed) || errors.As(failed, new(*access.LimitError)):
 		return "", failed
 	case !up.sent.Load():
 		err := s2.Errorf(s2.CodeHotServer, "the star that serves the stream cannot be reached: %v", failed)

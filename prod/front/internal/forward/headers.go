@@ -7,8 +7,13 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strconv"
+	"time"
 
+	"nova/core"
+	"nova/prod/internal/access"
 	"nova/prod/internal/roster"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -61,6 +66,21 @@ func (f *Forwarder) takeRefusal(ctx context.Context, answer *http.Response) (Res
 		_ = f.Roster.Refresh(ctx) // Otherwise the next try is refused too.
 	}
 	return Rest(answer.Header.Get(restHeader)), refusal
+}
+
+// RetryAfterMsHeader is Retry-After in milliseconds. Only the refusals of tenants have it.
+const RetryAfterMsHeader = "Retry-After-Ms"
+
+// takeLimit returns an *access.LimitError for an answer that refuses a tenant for a time. It leaves any
+// other answer as it is.
+func takeLimit(answer *http.Response) error {
+	ms, _ := strconv.ParseInt(answer.Header.Get(RetryAfterMsHeader), 10, 64) // It is 0 without the header.
+	if answer.StatusCode != http.StatusTooManyRequests || ms <= 0 || answer.Header.Get("Content-Encoding") != "" {
+		return nil
+	}
+	body, _ := io.ReadAll(io.LimitReader(answer.Body, MaxRefusal)) // The status alone says that nothing was done.
+	refusal := s2.DecodeError(answer.StatusCode, body)
+	return &access.LimitError{Refusal: tenant.Refusal{RetryIn: core.Ms(ms)}, At: time.Now(), Answer: refusal, Relayed: true}
 }
 
 // DidNothing reports whether an error means that another try may succeed, and repeats nothing.

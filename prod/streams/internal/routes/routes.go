@@ -46,13 +46,14 @@ var routes = map[string]route{
 func counted(serve route) route {
 	return func(h *handler, w http.ResponseWriter, r *http.Request) error {
 		rights, err := h.authenticate(r)
+		kind := rights.KindOf(r.Method)
 		if err == nil {
-			err = h.config.Tenants.Open(rights.Tenant)
+			err = h.config.Tenants.Open(rights.Tenant, kind)
 		}
 		if err != nil {
 			return err
 		}
-		defer h.config.Tenants.Close(rights.Tenant)
+		defer h.config.Tenants.Close(rights.Tenant, kind)
 		return serve(h, w, r)
 	}
 }
