@@ -98,10 +98,15 @@ func (l *limiter) admit(c net.Conn) bool {
 
 // hangUp closes a connection without TLS's closing alert, whose write may block.
 func hangUp(c net.Conn) {
+	_ = plain(c).Close() // The server may have closed it.
+}
+
+// plain returns a connection without its TLS.
+func plain(c net.Conn) net.Conn {
 	if secure, ok := c.(*tls.Conn); ok {
-		c = secure.NetConn()
+		return secure.NetConn()
 	}
-	_ = c.Close() // The server may have closed it.
+	return c
 }
 
 func (l *limiter) changed(c net.Conn, state http.ConnState) {
