@@ -1,0 +1,188 @@
+package servercmd
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/internal/testkit/loads"
+	"nova/internal/testkit/tier"
+	"nova/prod/daemon"
+	"nova/prod/s2"
+)
+
+const defaultQuota = 2 << 30
+
+// The kept seeds are those that kill mutants. Package weeks draws days, gigabytes and more stars.
+func TestDrawnLoads(t *testing.T) {
+	tier.Computing(t)
+	const scale = 8 // The fetch cache has 16 MiB, so that bulk loads exceed it.
+	limits := loads.Limits{
+		For: []core.Ms{2 * loads.Hour}, Stars: []int{1, 1, 2}, Quota: defaultQuota / scale,
+		Streams: 120, Slots: 600, Records: 1000, Bytes: 50e6, RecordBytes: 1 << 20,
+	}
+	loads.ForEach(t, limits, []uint64{53}, func(t *testing.T, load *loads.Load) {
+		synctest.Test(t, func(t *testing.T) {
+			s := runLoad(t, load, scale)
+			s.report()
+			if verdict, err := s.on.Verify(t.Context(), daemon.VerifyOptions{}); err != nil || !verdict.OK {
+				t.Errorf("nova verify finds %v: %v", verdict.Breaches, err)
+			}
+		})
+	})
+}
+
+// One chain catches up after a pause, which leaves its batches overdue. Each bulk stream fills one output.
+func TestRatesOfAChain(t *testing.T) {
+	tier.Computing(t)
+	const pause = 22 * loads.Minute
+	bulk := loads.Group{Streams: 24, RecordBytes: 300_000, Together: 24, Times: 28}
+	small := loads.Group{Streams: 640, RecordBytes: 100, Together: 640, Every: loads.Second, Times: 1}
+	for name, c := range map[string]struct {
+		group        loads.Group
+		work, wanted float64 // the latter a second
+	}{
+		"MB of large chunks": {bulk, 24 * 28 * 0.3, 100},
+		"overdue streams":    {small, 640, 150},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s := runLoad(t, &loads.Load{
+					For: pause, Stars: 1, Groups: listOf(c.group), AgeCap: 5 * loads.Minute, Quota: defaultQuota, PauseFor: pause,
+				}, 1)
+				rate := c.work / s.catchUp().Seconds()
+				t.Logf("%s a second: %.0f", name, rate)
+				if rate < c.wanted {
+					t.Errorf("want at least %v", c.wanted)
+				}
+				s.report()
+			})
+		})
+	}
+}
+
+// loadedServer is a server that has performed the steps of a load. Its second star is the express one. Its
+// metastore takes 1 ms for a read, and 5 ms for a write.
+type loadedServer struct {
+	*agedServer
+	judge *loads.Judge
+}
+
+func runLoad(t *testing.T, load *loads.Load, scale int64) loadedServer {
+	flags := fmt.Sprintf("--standard-bucket=%s --express-bucket=%s --denorm-age-cap=%dms --express-denorm-age-cap=%[3]dms --etcd-quota-mib=%d",
+		agedBucket, listOf(agedBucket, agedExpressBucket)[load.Stars-1], load.AgeCap, load.Quota*scale>>20)
+	a := newAgedServer(t, flags, scale)
+	a.stores.BeforeMetaRequest(func(op *core.Op) {
+		time.Sleep(time.Millisecond)
+		if op.Mutates() {
+			time.Sleep(4 * time.Millisecond)
+		}
+	})
+	dials := a.config.Dials
+	dials.StagedBytes = a.flags.auditor.StagingBytes
+	s, began := loadedServer{a, loads.NewJudge(load, dials)}, daemon.WallClock()
+	for _, step := range load.Steps() {
+		s.sampleUntil(began + step.At)
+		s.perform(&step)
+	}
+	s.sampleUntil(began + load.For)
+	return s
+}
+
+// sampleUntil lets time pass, and has the judge sample the stores at every poll.
+func (s loadedServer) sampleUntil(end core.Ms) {
+	poll := s.config.Dials.PollEvery
+	for now := daemon.WallClock(); now < end; now = daemon.WallClock() {
+		next := now/poll*poll + poll
+		time.Sleep(time.Duration(min(next, end)-now) * time.Millisecond)
+		if next <= end {
+			s.stores.Locked(func() { s.judge.Sample(s.stores.World, next) })
+		}
+	}
+}
+
+func (s loadedServer) perform(step *loads.Step) {
+	var queues []keys.Queue
+	for q := range keys.Queue(keys.Queues) {
+		queues = append(queues, q)
+	}
+	switch step.Verb {
+	case loads.Restart:
+		s.stop()
+		s.start()
+	case loads.Pause:
+		_, err := s.on.PauseDuties(s.Context(), aDay, "a drawn load", queues...)
+		s.must(err)
+	case loads.Resume:
+		s.must(s.on.ResumeDuties(s.Context(), queues...))
+	default:
+		var clients sync.WaitGroup
+		for _, stream := range step.Streams {
+			clients.Go(func() {
+				if err := s.request(step, stream); err != nil {
+					s.Errorf("%s: %v", stream.Name, err)
+				}
+			})
+		}
+		clients.Wait()
+	}
+	if s.Failed() {
+		s.FailNow()
+	}
+	s.judge.Done(step, daemon.WallClock())
+}
+
+func (s loadedServer) request(step *loads.Step, stream *loads.Stream) (err error) {
+	switch remote := s.stream(stream.Name); step.Verb {
+	case loads.Create:
+		class, policy := listOf(s2.Standard, s2.Express)[stream.Star], s2.RetentionPolicy{AgeSecs: uint64(stream.MaxAge / loads.Second)}
+		if err = remote.Create(s.Context(), s2.StreamConfig{StorageClass: &class, RetentionPolicy: &policy}); err == nil {
+			stream.ID, _, _ = s.settled(stream.Name)
+		}
+	case loads.Trim:
+		err = remote.Trim(s.Context(), stream.TrimPoint())
+	case loads.Delete:
+		err = remote.Delete(s.Context())
+	default:
+		_, err = s.append(stream.Name, strings.Repeat("x", int(step.RecordBytes)))
+	}
+	return err
+}
+
+// catchUp ends a pause, and returns the time from the first era until no batch marker is left.
+func (s loadedServer) catchUp() time.Duration {
+	s.perform(&loads.Step{Verb: loads.Resume})
+	resumed := time.Now()
+	await := func(prefix string, exists bool) time.Time {
+		for (len(s.stores.Do(core.Scan(prefix, keys.PrefixEnd(prefix), 1)).Rows) > 0) != exists {
+			if time.Since(resumed) > 5*time.Minute {
+				s.Fatal("the auditor does not catch up")
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+		return time.Now()
+	}
+	began := await("lease/chain/", true)
+	return await("due/denorm/", false).Sub(began)
+}
+
+func (s loadedServer) report() {
+	counts := s.meter.read()
+	sent := loads.Requests{SlotBytes: counts.slotsRead}
+	for kind, n := range counts.requests {
+		if kind.verb == "GET" {
+			sent.Gets += n
+		} else {
+			sent.Puts += n
+		}
+	}
+	s.Logf("requests: %v", counts.requests)
+	idle := loads.Requests{Puts: 700, Gets: 1200}
+	s.stores.Locked(func() { s.judge.Report(s.T, s.stores.World, daemon.WallClock(), sent, idle) })
+}
