@@ -139,12 +139,13 @@ func (u *user) useManyStreams([]*topic) {
 		star = u.r.stars[i]
 	}
 	deleter := star.p.Load()
+	u.sendBatch(topics[9], u.plainBatch(1, 1), star) // For a second, the star need not read the stream's rows.
 	if u.oneIn(3) || s.add(u.plainBatch(1, 1)) != nil || u.deleteBasin(in, star) != nil {
 		return
 	}
 	deleted := time.Now()
 	if u.r.shape.weather == stormy && len(u.r.shape.disasters) == 0 && u.oneIn(2) {
-		deleter.cutOff(briefAftermath) // The read of the basin fails, and the star could still acknowledge.
+		deleter.cutOff(pick(u.rng, briefAftermath, 3*briefAftermath)) // The read of the basin fails, and the star could still acknowledge.
 	}
 	b := u.plainBatch(1, 1)
 	u.sendBatch(topics[9], b, star)

@@ -153,7 +153,11 @@ func (u *user) liveWithToken(topics []*topic) {
 		}
 	}
 	if u.r.shape.weather == stormy && u.oneIn(2) && len(u.r.shape.disasters) == 0 {
-		pick(u.rng, following.to, u.anyStar()).p.Load().cutOff(lapseWithin + time.Second)
+		for _, star := range pick(u.rng, []*node{following.to}, u.r.stars) { // The leader would end a forwarded read too.
+			if p := star.p.Load(); p != nil {
+				p.cutOff(lapseWithin + time.Second)
+			}
+		}
 	}
 	for i, open := range []*exchange{following, appending.exchange} {
 		ended := <-ends[i]
