@@ -34,7 +34,7 @@ func (b *ballast) adjust(disk s3store.Disk, minFree int64) (released bool, err e
 			return false, unlessMissing(err)
 		}
 		b.bytes = 0
-		return true, b.release()
+		return b.release()
 	}
 	want := (minFree/ballastStep + 2) * ballastStep
 	if b.bytes >= want || disk.Lacks(disk.ReserveBytes+2*want, disk.ReserveInodes+2*ballastInodes) {
@@ -44,12 +44,13 @@ func (b *ballast) adjust(disk s3store.Disk, minFree int64) (released bool, err e
 	return false, b.fill()
 }
 
-func (b *ballast) release() error {
-	paths, err := pathsIn(b.fs, b.dir)
+func (b *ballast) release() (released bool, _ error) {
+	paths, err := filesIn(b.fs, b.dir)
 	for _, path := range paths {
 		err = cmp.Or(err, b.fs.Unlink(path))
 	}
-	return cmp.Or(err, b.fs.Rmdir(b.dir))
+	isGone := b.fs.Rmdir(b.dir) == nil // A foreign folder keeps it.
+	return isGone || len(paths) > 0, err
 }
 
 func (b *ballast) fill() error {

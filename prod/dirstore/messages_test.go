@@ -38,6 +38,19 @@ func TestErrorsSpeakOfADirectory(t *testing.T) {
 	check("a failed disk", false)
 }
 
+func TestAForeignFolderAmongTheTemporaryFilesStays(t *testing.T) {
+	o := unsynced(t)
+	foreign := filepath.Join(o.tmp, "@eaDir")
+	must(t, os.Mkdir(foreign, 0o700))
+	must(t, os.WriteFile(filepath.Join(o.tmp, "abandoned"), nil, 0o600))
+	must(t, o.sweepTemporary())
+	if n, err := o.Abandoned(); n != 0 || err != nil {
+		t.Errorf("%d files are abandoned: %v", n, err)
+	}
+	says(t, fmt.Sprint(system{}.Unlink(foreign)), foreign)
+	must(t, os.Remove(foreign))
+}
+
 func says(t *testing.T, text, want string) {
 	t.Helper()
 	if !strings.Contains(text, want) {

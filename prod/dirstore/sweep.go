@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"nova/internal/vfs"
 )
@@ -12,7 +13,7 @@ import (
 // eachAbandoned visits the temporary files that no writer has locked. A writer that is about to lock
 // its file fails, and its request is repeated.
 func (s *Store) eachAbandoned(visit func(vfs.File) error) error {
-	paths, failed := pathsIn(s.fs, s.tmp)
+	paths, failed := filesIn(s.fs, s.tmp)
 	for _, path := range paths {
 		f, err := s.fs.OpenFile(path, os.O_RDONLY)
 		if err == nil {
@@ -26,6 +27,16 @@ func (s *Store) eachAbandoned(visit func(vfs.File) error) error {
 		failed = errors.Join(failed, unlessMissing(err))
 	}
 	return failed
+}
+
+// filesIn returns the paths of the regular files in a folder. Anything else is not Nova's: a NAS, for one, puts a
+// folder of its own into every folder.
+func filesIn(in vfs.FS, folder string) ([]string, error) {
+	paths, err := pathsIn(in, folder)
+	return slices.DeleteFunc(paths, func(path string) bool {
+		info, err := in.Stat(path)
+		return err == nil && !info.Mode().IsRegular()
+	}), err
 }
 
 // Abandoned implements s3store.Backend.

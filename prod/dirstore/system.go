@@ -22,8 +22,16 @@ func (system) Stat(path string) (fs.FileInfo, error) { return os.Stat(path) }
 func (system) Mkdir(path string) error               { return os.Mkdir(path, 0o700) }
 func (system) Link(from, to string) error            { return os.Link(from, to) }
 func (system) Rename(from, to string) error          { return os.Rename(from, to) }
-func (system) Unlink(path string) error              { return syscall.Unlink(path) }
-func (system) Rmdir(path string) error               { return syscall.Rmdir(path) }
+func (system) Unlink(path string) error              { return withPath("unlink", path, syscall.Unlink) }
+func (system) Rmdir(path string) error               { return withPath("rmdir", path, syscall.Rmdir) }
+
+// withPath makes a system call, and names the path in its error.
+func withPath(op, path string, call func(string) error) error {
+	if err := call(path); err != nil {
+		return &os.PathError{Op: op, Path: path, Err: err}
+	}
+	return nil
+}
 
 func (system) CreateTemp(dir string) (vfs.File, error) { return opened(os.CreateTemp(dir, "")) }
 

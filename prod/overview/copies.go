@@ -29,7 +29,7 @@ func (o *Overview) copyOfRecords(ctx context.Context, at core.Ms) (c Copy, failu
 	c.Newest = h.Newest()
 	for _, f := range h.Failures {
 		c.LastFailure = cmp.Or(c.LastFailure, f)
-		failures = append(failures, fmt.Sprintf("the last nova backup copy to %s failed %s: %s", f.To, ago(f.At, at), f.Why))
+		failures = append(failures, fmt.Sprintf("the last nova backup copy to %s failed %s: %s", mirror.Shown(f.To), ago(f.At, at), f.Why))
 	}
 	return c, failures
 }
@@ -37,7 +37,7 @@ func (o *Overview) copyOfRecords(ctx context.Context, at core.Ms) (c Copy, failu
 // copyLine is empty for a cluster on buckets that was never copied.
 func (s *Status) copyLine() string {
 	newest := &s.Copy.Newest
-	line := "in " + newest.To + ", made " + ago(newest.Began, s.At)
+	line := "in " + mirror.Shown(newest.To) + ", made " + ago(newest.Began, s.At)
 	if newest.Lossy {
 		line += " with --accept-loss"
 	}

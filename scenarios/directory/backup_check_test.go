@@ -107,7 +107,7 @@ func TestAnUnfitTargetIsRefusedAndReported(t *testing.T) {
 	r.run(false, "is new, but holds a server or a copy", r.copyArgs("data", ".")...)
 	must(t, os.Mkdir(r.path("mount"), 0o700))
 	r.run(true, "has everything", r.copyArgs("data", "mount/nova")...)
-	r.awaitHealthy("data", "in directory "+r.path("mount/nova/objects"))
+	r.awaitHealthy("data", "in directory "+r.path("mount/nova")+",")
 
 	must(t, os.Rename(r.path("mount/nova"), r.path("unmounted")))
 	r.run(false, "has vanished", r.copyArgs("data", "mount/nova")...)
@@ -116,13 +116,13 @@ func TestAnUnfitTargetIsRefusedAndReported(t *testing.T) {
 	}
 	r.run(false, "which is the directory of a server or a copy", r.copyArgs("data", "unmounted/inner")...)
 	r.run(true, "has everything", r.copyArgs("data", "other")...) // It ends only the failure of the target that never had a copy.
-	r.run(false, "the last nova backup copy to directory "+r.path("mount/nova/objects")+" failed", "status", "--data", r.path("data"))
+	r.run(false, "the last nova backup copy to directory "+r.path("mount/nova")+" failed", "status", "--data", r.path("data"))
 	if failures, age := server.Metric("nova_backup_copy_failures"), server.Metric("nova_backup_copy_age_seconds"); failures != 1 || age <= 0 || age > 3600 {
 		t.Errorf("the metrics have %v failures, and an age of %v s", failures, age)
 	}
 
 	r.run(true, "a new one is begun", r.copyArgs("data", "mount/nova", "--accept-loss")...)
-	r.awaitHealthy("data", "in directory "+r.path("mount/nova/objects"))
+	r.awaitHealthy("data", "in directory "+r.path("mount/nova")+",")
 	must(t, os.RemoveAll(r.path("mount/nova")))
 	must(t, os.Rename(r.path("unmounted"), r.path("mount/nova")))
 	r.run(true, "is the right disk mounted?", r.copyArgs("data", "mount/nova")...)
@@ -202,7 +202,7 @@ func TestACopyThatFillsItsDisk(t *testing.T) {
 	r.run(true, "all are intact", "verify", "--data", r.path("disk/nova"))
 	must(t, os.RemoveAll(r.path("disk/nova")))
 	r.run(true, "has everything", r.copyArgs("data", "disk/nova")...)
-	r.awaitHealthy("data", "in directory "+r.path("disk/nova/objects"))
+	r.awaitHealthy("data", "in directory "+r.path("disk/nova")+",")
 }
 
 func TestACopyByAnEarlierReleaseGoesOn(t *testing.T) {

@@ -70,6 +70,9 @@ type applier struct {
 	log     *slog.Logger
 }
 
+// onlyNewStreams is for whoever raises a basin's retention in order to keep the records that it has.
+const onlyNewStreams = ": existing streams keep their settings, such as their retention, unless the file lists them"
+
 func (a applier) ensureBasin(ctx context.Context) error {
 	name, declared := a.basin.Name, a.basin.Config
 	was, err := a.service.BasinConfig(ctx, name)
@@ -95,9 +98,9 @@ func (a applier) ensureBasin(ctx context.Context) error {
 	case result == front.Created:
 		a.log.Info("the init file has created a basin", "config", asJSON(config))
 	case keepsLess(*cmp.Or(was.DefaultStreamConfig, &s2.StreamConfig{}), defaults):
-		a.log.Warn("the init file has changed a basin, so that new streams keep less", "was", asJSON(was), "config", asJSON(config))
+		a.log.Warn("the init file has changed a basin, so that new streams keep less"+onlyNewStreams, "was", asJSON(was), "config", asJSON(config))
 	default:
-		a.log.Info("the init file has changed a basin", "was", asJSON(was), "config", asJSON(config))
+		a.log.Info("the init file has changed a basin"+onlyNewStreams, "was", asJSON(was), "config", asJSON(config))
 	}
 	return err
 }

@@ -55,7 +55,7 @@ func TestEveryChangeIsLogged(t *testing.T) {
 		{short, `"retention_policy":"infinite"`, []string{info + "changed a stream"}},
 		{short, "", []string{warn + "changed a stream, so that it drops records"}},
 		{short, `"delete_on_empty":{"min_age":"1h"}`, []string{warn + "changed a stream"}},
-		{"", "", []string{info + "changed a basin", info + "changed a stream"}},
+		{"", "", []string{info + "changed a basin: existing streams keep their settings", info + "changed a stream"}},
 		{short, "", []string{warn + "changed a basin", warn + "changed a stream"}},
 		{short + `,"stream_cipher":"aes-256-gcm"`, "", []string{info + "changed a basin", "is not encrypted"}},
 	} {
