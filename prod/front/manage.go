@@ -138,9 +138,13 @@ func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	removesCipher := h.removesCipher(r.Context(), basin, ask.Config)
+	change := reconfigured[s2.BasinConfig]{was: known(h.Service.BasinConfig(r.Context(), basin))}
 	info, became, err := h.Service.EnsureBasin(r.Context(), basin, ask)
+	if became == Updated && err == nil {
+		change.is = known(h.Service.BasinConfig(r.Context(), basin))
+	}
 	if err != nil || became == Updated {
-		h.audit(r, rights, s2.OpReconfigureBasin, Address{Basin: basin}, err)
+		change.audit(h.Log, r, rights, Address{Basin: basin}, err)
 	}
 	if err != nil {
 		return err
@@ -171,8 +175,10 @@ func (h *handler) changeBasin(w http.ResponseWriter, r *http.Request) error {
 	if err := h.decode(r, false, &patch); err != nil {
 		return err
 	}
-	c, err := h.serviceFor(r).ChangeBasin(r.Context(), basin, func(c s2.BasinConfig) (s2.BasinConfig, error) { return patch.Apply(c), nil })
-	h.audit(r, rights, s2.OpReconfigureBasin, Address{Basin: basin}, err)
+	var change reconfigured[s2.BasinConfig]
+	c, err := h.serviceFor(r).ChangeBasin(r.Context(), basin, change.by(patch.Apply))
+	change.is = known(c, err)
+	change.audit(h.Log, r, rights, Address{Basin: basin}, err)
 	return h.answerFound(w, r, c, err)
 }
 
@@ -269,9 +275,13 @@ func (h *handler) ensureStream(w http.ResponseWriter, r *http.Request) error {
 	if err := h.AdmitStream(r.Context(), rights, at); err != nil {
 		return err
 	}
+	change := reconfigured[s2.StreamConfig]{was: known(h.Service.StreamConfig(r.Context(), at))}
 	info, became, err := h.Service.EnsureStream(r.Context(), at, config)
+	if became == Updated && err == nil {
+		change.is = known(h.Service.StreamConfig(r.Context(), at))
+	}
 	if err != nil || became == Updated {
-		h.audit(r, rights, s2.OpReconfigureStream, at, err)
+		change.audit(h.Log, r, rights, at, err)
 	}
 	if err != nil {
 		return err
@@ -298,8 +308,10 @@ func (h *handler) changeStream(w http.ResponseWriter, r *http.Request) error {
 	if err := h.decode(r, false, &patch); err != nil {
 		return err
 	}
-	c, err := h.serviceFor(r).ChangeStream(r.Context(), at, func(c s2.StreamConfig) (s2.StreamConfig, error) { return patch.Apply(c), nil })
-	h.audit(r, rights, s2.OpReconfigureStream, at, err)
+	var change reconfigured[s2.StreamConfig]
+	c, err := h.serviceFor(r).ChangeStream(r.Context(), at, change.by(patch.Apply))
+	change.is = known(c, err)
+	change.audit(h.Log, r, rights, at, err)
 	return h.answerFound(w, r, c, err)
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"regexp"
 
 	"github.com/spf13/cobra"
@@ -23,7 +24,7 @@ var (
 func printError(c *cobra.Command, err error) {
 	text := passwordSetting.ReplaceAllString(err.Error(), "${1}xxxxx")
 	text = passwordInURL.ReplaceAllString(text, "${1}xxxxx@")
-	c.PrintErrln(c.Root().Name()+":", human.Escape(text))
+	Say(c.ErrOrStderr(), slog.LevelError, c.Root().Name()+":", human.Escape(text))
 }
 
 // Execute runs a command tree, prints its error, and returns the process's exit code: 0 for

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,9 +55,31 @@ func tolerate(c *cobra.Command) {
 
 var addressFlag = regexp.MustCompile(`(^|-)(url|endpoint|server|s3|etcd|instances|origin)$`)
 
-// rewriterOf tells a flag's kind by its type and name. It returns nil for free text.
+var (
+	// keywordFlags take one of a few words in lower case.
+	keywordFlags = []string{"cipher", "class", "duty", "guard", "log-format", "log-level", "retention", "timestamps"}
+	// nameFlags may take the name of a stream or a token, in which every character counts.
+	nameFlags = []string{"prefix", "stream", "to", "token-prefix"}
+)
+
+// TrimLineEnd removes what a file from Windows, or a secret that echo has written, leaves at the end of a value.
+// It refuses the name of an existing file: an earlier release may have made a cluster there.
+func TrimLineEnd(s string) (string, error) {
+	trimmed := strings.TrimRight(s, "\r\n")
+	if trimmed == s {
+		return s, nil
+	}
+	if _, err := os.Lstat(s); err == nil {
+		return s, fmt.Errorf("%q ends with a line end, and a file or directory has that name: remove the line end, and rename that if it is the one that is meant", s)
+	}
+	return trimmed, nil
+}
+
+// rewriterOf tells a flag's kind by its type and name. It returns nil for a value that is taken as it is.
 func rewriterOf(f *pflag.Flag) func(string) (string, error) {
 	switch kind := strings.TrimRight(f.Value.Type(), "0123456789"); {
+	case slices.Contains(keywordFlags, f.Name):
+		return func(s string) (string, error) { return strings.ToLower(human.Clean(s)), nil }
 	case kind == "duration":
 		return func(s string) (string, error) {
 			d, err := human.ParseDuration(s)
@@ -83,8 +107,13 @@ func rewriterOf(f *pflag.Flag) func(string) (string, error) {
 		return func(s string) (string, error) { return strings.Join(human.Addresses(s), ","), nil }
 	case kind == "stringSlice":
 		return func(s string) (string, error) {
+			if f.Name == "may" || f.Name == "ops" { // These list keywords.
+				s = strings.ToLower(human.Clean(comma.ReplaceAllString(s, ",")))
+			}
 			return strings.Trim(comma.ReplaceAllString(strings.TrimSpace(s), ","), ","), nil
 		}
+	case (kind == "string" || kind == "stringArray") && !slices.Contains(nameFlags, f.Name):
+		return TrimLineEnd
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ func TestEveryFlagGetsTheParserOfItsKind(t *testing.T) {
 		"rate=0.25": "0.25", "json=Yes\r": "true", "json=maybe": "true or false", "name= a, b ": " a, b ", "may=read, append,": "[read,append]",
 		"size=2KiB": "2048", "size=2k": "2000", "size=0.5 MB": "524288", "s3=9000": "http://127.0.0.1:9000", "s3=localhost:9000/": "http://localhost:9000", "s3=minio:9000": "begin it with https://",
 		"etcd=http://a:1/, b:2": "[http://a:1,b:2]", "s3-listen=7": "127.0.0.1:7", "s3-listen=http://a:1/": "a:1",
+		"name=data\r\n": "data", "prefix=a\n": "a\n", "class= Express\r": "express", "may=Read,\nAPPEND": "[read,append]",
 	} {
 		root, sub := &cobra.Command{}, &cobra.Command{Use: "sub", Run: func(*cobra.Command, []string) {}}
 		root.AddCommand(sub)
@@ -27,6 +28,8 @@ func TestEveryFlagGetsTheParserOfItsKind(t *testing.T) {
 		f.Float64("rate", 0, "")
 		f.Bool("json", false, "")
 		f.String("name", "", "")
+		f.String("prefix", "", "")
+		f.String("class", "", "")
 		f.String("s3-listen", "", "")
 		f.StringSlice("may", []string{"default"}, "")
 		f.StringSlice("etcd", nil, "")

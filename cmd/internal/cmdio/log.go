@@ -2,10 +2,16 @@ package cmdio
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
+	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"nova/cmd/internal/target"
+	"nova/internal/human"
 )
 
 // LogFlags say how a process logs.
@@ -16,6 +22,20 @@ type LogFlags struct {
 func (l *LogFlags) Register(f *pflag.FlagSet, level string) {
 	f.StringVar(&l.Level, "log-level", level, "lowest level that is logged: debug, info, warn or error")
 	f.StringVar(&l.Format, "log-format", "text", "text or json")
+}
+
+// LogsJSON reports whether a command line asks for a log in JSON. It does not need the line to be right, since
+// its errors belong into that log.
+func LogsJSON(root *cobra.Command, args []string) bool {
+	if c, _, err := root.Find(args); err != nil || c.Flag("log-format") == nil {
+		return false
+	}
+	f := pflag.NewFlagSet("", pflag.ContinueOnError)
+	f.SetOutput(io.Discard)
+	f.ParseErrorsAllowlist.UnknownFlags = true
+	format := f.String("log-format", os.Getenv(target.VariableOf("log-format")), "")
+	_ = f.Parse(args) // The command reports what is wrong.
+	return strings.EqualFold(human.Clean(*format), "json")
 }
 
 // Logger logs to standard error.

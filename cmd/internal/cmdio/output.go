@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"time"
 
+	"nova/cmd/internal/cli"
 	"nova/internal/human"
 )
 
@@ -36,5 +38,5 @@ func TimeCell(t *time.Time) string {
 
 // Warn prints a warning of a command, or of a Call.
 func Warn(c interface{ ErrOrStderr() io.Writer }, layout string, values ...any) {
-	_, _ = fmt.Fprintln(c.ErrOrStderr(), "nova: warning:", fmt.Sprintf(layout, values...))
+	cli.Say(c.ErrOrStderr(), slog.LevelWarn, "nova: warning:", fmt.Sprintf(layout, values...))
 }

@@ -169,6 +169,8 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 			if p.Out.Header.Del(assignedHeader); to.Assigns {
 				p.Out.Header.Set(assignedHeader, "1")
 			}
+			p.Out.Header.Set(access.ClientHeader, r.RemoteAddr)
+			p.Out.Header["X-Forwarded-For"] = r.Header["X-Forwarded-For"] // The proxy has removed it.
 			p.Out.Header.Del("Expect")
 			if r.Method == http.MethodPost && !session && body == nil && (r.ContentLength < 0 || r.ContentLength > ReplayLines) {
 				// Long lines cannot be repeated, so they wait until the leader begins to read them.

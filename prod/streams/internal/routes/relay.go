@@ -18,7 +18,7 @@ func translate(r *http.Request, method string, at front.Address, suffix string) 
 	out := r.Clone(r.Context())
 	out.Method, out.Body, out.ContentLength, out.TransferEncoding = method, http.NoBody, 0, nil
 	out.URL = &url.URL{Path: streams + at.Stream + suffix, RawPath: streams + url.PathEscape(at.Stream) + suffix}
-	out.Header = http.Header{"S2-Basin": {at.Basin}, "Authorization": r.Header["Authorization"]}
+	out.Header = http.Header{"S2-Basin": {at.Basin}, "Authorization": r.Header["Authorization"], "X-Forwarded-For": r.Header["X-Forwarded-For"]}
 	return out
 }
 
