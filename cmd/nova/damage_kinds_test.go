@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/remedy"
 	"nova/internal/testkit/tier"
 	"nova/prod/s2"
 )
@@ -131,6 +132,9 @@ func (kind *objectKind) followAdvice(c *simulated, object string) {
 	}
 	for _, command := range kind.advice {
 		named := regexp.MustCompile("nova " + strings.Replace(command, " --for", " --local-dials .*--for", 1)) // The user's flags come first.
+		if remedy.Command("nova "+command).Loss() != "" {
+			named = regexp.MustCompile(`the command "` + command + `", which gives up`)
+		}
 		if !strings.Contains(out, key) || !named.MatchString(out) {
 			c.Fatalf("nova %s does not name %s and nova %s:\n%s", kind.namedBy, key, command, out)
 		}

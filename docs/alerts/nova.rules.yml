@@ -138,5 +138,13 @@ groups:
         for: 15m
         labels: {severity: page}
         annotations:
-          summary: "An unfinished recovery keeps refusing clients: resume or abort it"
+          summary: "An unfinished recovery keeps refusing clients: resume it"
+          runbook: docs/alerts/NovaRecoveryUnfinished.md
+      # Any tenant can close a stream of its own, so the refusals of issued tokens page nobody.
+      - alert: NovaRecoveryUnfinished
+        expr: sum(rate(nova_recovery_tenant_refusals_total[5m])) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "An unfinished recovery keeps refusing clients with issued tokens"
           runbook: docs/alerts/NovaRecoveryUnfinished.md

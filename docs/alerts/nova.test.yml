@@ -229,6 +229,20 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations:
-              summary: "An unfinished recovery keeps refusing clients: resume or abort it"
+              summary: "An unfinished recovery keeps refusing clients: resume it"
               runbook: docs/alerts/NovaRecoveryUnfinished.md
       - {eval_time: 28m, alertname: NovaRecoveryUnfinished}
+
+  # A tenant polls a stream that it has closed itself.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_recovery_refusals_total{instance="a"}', values: '0x30'}
+      - {series: 'nova_recovery_tenant_refusals_total{instance="a"}', values: '0+5x30'}
+    alert_rule_test:
+      - eval_time: 19m
+        alertname: NovaRecoveryUnfinished
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations:
+              summary: "An unfinished recovery keeps refusing clients with issued tokens"
+              runbook: docs/alerts/NovaRecoveryUnfinished.md

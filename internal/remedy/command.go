@@ -14,8 +14,11 @@ type Command string
 // Speller returns the arguments by which a command reaches the cluster that a message is about. Nil adds none.
 type Speller func(Command) []string
 
-// Command writes a command for a shell.
+// Command writes a command for a shell. One that gives data up is only named, with what it gives up.
 func (s Speller) Command(c Command) string {
+	if loss := c.Loss(); loss != "" {
+		return fmt.Sprintf("the command %q, which %s", strings.TrimPrefix(string(c), "nova "), loss)
+	}
 	if s == nil {
 		return string(c)
 	}

@@ -81,10 +81,10 @@ var (
 		directory: restoreDirectory, servePostgres: "start with --restore",
 	}
 	RestoreAgain = Advice{usual: "run `nova restore` again", serve: "start with --restore again"}
-	StopRunning  = Advice{usual: "if their metastore is really lost, stop them or give --force", serve: "stop them first, or check --bucket"}
+	StopRunning  = Advice{usual: "if their metastore is really lost, stop them or give --force, which gives up what they store from now on", serve: "stop them first, or check --bucket"}
 	LostBucket   = Advice{
-		usual: "a bucket that is gone for good needs --lost-bucket",
-		serve: "a bucket that is gone for good goes into --lost-bucket, and out of the other flags",
+		usual: "a bucket that is gone for good needs --lost-bucket, which gives up what only it holds",
+		serve: "a bucket that is gone for good goes into --lost-bucket, and out of the other flags: that gives up what only it holds",
 	}
 	AfterRestore = Advice{
 		usual: "start the stars and auditors with this metastore, and run `nova verify`",

@@ -23,6 +23,9 @@ type Cluster struct {
 	Prefix *string
 	// Room is how many more bytes the server's disk takes before appends are refused; nil: no limit is known.
 	Room *int64
+	// Quota is how many more bytes the token's tenant may store. Only a client with AsRecovery learns it; nil: no
+	// limit is known.
+	Quota *int64
 }
 
 // Encode returns the value of ClusterHeader.
@@ -33,6 +36,9 @@ func (c Cluster) Encode() string {
 	}
 	if c.Room != nil {
 		fields.Set("room", strconv.FormatInt(*c.Room, 10))
+	}
+	if c.Quota != nil {
+		fields.Set("quota", strconv.FormatInt(*c.Quota, 10))
 	}
 	return fields.Encode()
 }
@@ -56,6 +62,9 @@ func (c *Client) Cluster(ctx context.Context) (is Cluster, err error) {
 		}
 		if room, err := strconv.ParseInt(fields.Get("room"), 10, 64); err == nil {
 			is.Room = &room
+		}
+		if quota, err := strconv.ParseInt(fields.Get("quota"), 10, 64); err == nil {
+			is.Quota = &quota
 		}
 	}
 	if _, _, err = c.do(ctx, r); s2.HasCode(err, s2.CodePermissionDenied) { // Any valid token may ask.

@@ -54,7 +54,7 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "nova_build_info", Help: "Version of the program, in the labels; always 1"}, []string{"version", "revision", "goversion"})
 	this := ThisBuild()
 	build.WithLabelValues(this.Version, this.Revision, this.Go).Set(1)
-	registry.MustRegister(of.requests, of.duties, of.refScans, of.served, of.unknown, unfinished.Refusals, build)
+	registry.MustRegister(of.requests, of.duties, of.refScans, of.served, of.unknown, unfinished.Refusals, unfinished.TenantRefusals, build)
 	if of.roster != nil {
 		registry.MustRegister(of.roster.Metrics()...)
 	}

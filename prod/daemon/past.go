@@ -22,6 +22,8 @@ type Past struct {
 	Losses  []string // what the buckets lack, of any stream
 	// OfStreams has those of Losses that concern a single stream.
 	OfStreams []restore.StreamLoss
+	// OfSlots has those of Losses that are slots.
+	OfSlots []restore.SlotLoss
 
 	cluster *Cluster
 	rows    dryrun.Host
@@ -70,6 +72,18 @@ func openPast(ctx context.Context, c Config, o *RestoreOptions) (p *Past, err er
 	return p, err
 }
 
+// OutsideError is the error of a time that no backup reaches any more. It is definite: every standard bucket
+// has listed its backups and holds.
+type OutsideError struct {
+	Cluster              format.Cluster
+	At, Earliest, Window core.Ms
+}
+
+func (e *OutsideError) Error() string {
+	return fmt.Sprintf("%s is outside the undo window of %v: the possible times are from %s until now",
+		instant(e.At), time.Duration(e.Window)*time.Millisecond, instant(e.Earliest))
+}
+
 // errBackupLeft says nothing about the time: a later backup may reach it too, and be held.
 var errBackupLeft = errors.New("the backup that was read is no longer kept: try again")
 
@@ -104,8 +118,7 @@ func (p *Past) restore(ctx context.Context, o *RestoreOptions) error {
 		return fmt.Errorf("interrupted while %s: %w", m.Report.Phase, cmp.Or(p.rows.Err(), context.Cause(ctx), err))
 	case m.Report.Why == restore.Outside:
 		p.Release(ctx)
-		return fmt.Errorf("%s is outside the undo window of %v: the possible times are from %s until now",
-			instant(o.Until), time.Duration(c.Dials.ReadGrace)*time.Millisecond, instant(m.Report.Earliest))
+		return &OutsideError{Cluster: p.Cluster(), At: o.Until, Earliest: m.Report.Earliest, Window: c.Dials.ReadGrace}
 	case m.Report.Why != "" && m.Report.Damaged == nil:
 		return errors.New(m.Report.Why)
 	}
@@ -119,7 +132,10 @@ func (p *Past) restore(ctx context.Context, o *RestoreOptions) error {
 	case m.Report.Why != "":
 		return errors.New(m.Report.Why)
 	}
-	p.Losses, p.OfStreams = append(ends, m.Report.Losses...), m.Report.OfStreams
+	for _, end := range ends {
+		p.Losses = append(p.Losses, end.What)
+	}
+	p.Losses, p.OfStreams, p.OfSlots = append(p.Losses, m.Report.Losses...), m.Report.OfStreams, append(ends, m.Report.OfSlots...)
 	if n := m.Report.MoreLosses; n > 0 {
 		p.Losses = append(p.Losses, fmt.Sprintf("the buckets lack more: %d further losses are not listed", n))
 	}

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ import (
 // absorbed, even those that ignore holds. So the backups are listed after the slots were read.
 
 // lostEnds returns a loss for each chain that the restore from a backup has ended too early.
-func (p *Past) lostEnds(ctx context.Context, h *host, from keys.Backup, o *restore.Order) (losses []string, _ error) {
+func (p *Past) lostEnds(ctx context.Context, h *host, from keys.Backup, o *restore.Order) (losses []restore.SlotLoss, _ error) {
 	c := p.cluster
 	list, err := c.listBackups(ctx)
 	if err != nil {
@@ -50,11 +51,31 @@ func (p *Past) lostEnds(ctx context.Context, h *host, from keys.Backup, o *resto
 			return slices.Contains(o.Lost, s) || slices.Contains(o.Retired, s)
 		}), slot)
 		if absent {
-			losses = append(losses, "slot "+slot+" is missing in every store: a stream whose last records it held ends before them")
+			what := "slot " + slot + " is missing in every store: a stream whose last records it held ends before them"
+			losses = append(losses, restore.SlotLoss{Star: star, Class: consts.Class, Epoch: epoch, Slot: head.Cut, What: what})
 		}
 		return err
 	})
 	return losses, err
+}
+
+// SlotsBefore returns those of some lost slots that were written before a stream's last record. The stream
+// cannot have ended in one of them, and what it had there shows as a gap.
+func (p *Past) SlotsBefore(ctx context.Context, in *Info, lost []restore.SlotLoss) ([]restore.SlotLoss, error) {
+	var last format.Ref
+	first, end := keys.RefRange(in.ID, max(in.End, 1)-1)
+	_, err := p.cluster.Rows(ctx, 0, first, end, func(r core.Row) (err error) {
+		last, err = format.DecodeRef(r.Val)
+		return err
+	})
+	if err != nil || len(last.Spans) == 0 {
+		return nil, err
+	}
+	slot := last.Spans[len(last.Spans)-1].Slot
+	return slices.DeleteFunc(slices.Clone(lost), func(l restore.SlotLoss) bool {
+		isOrdered := l.Star == last.Star && l.Class == last.Class // A star writes one chain of a class at a time.
+		return !isOrdered || cmp.Or(cmp.Compare(l.Epoch, last.Epoch), cmp.Compare(l.Slot, slot)) >= 0
+	}), nil
 }
 
 // isAbsent reports whether each of some stores says that it lacks an object.

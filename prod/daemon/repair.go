@@ -169,7 +169,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	}
 	switch {
 	case o.Rebuild && o.AcceptLoss:
-		return r, fmt.Errorf("--rebuild gives no record up: run it without --accept-loss, and then %s",
+		return r, fmt.Errorf("--rebuild gives no record up: run it without --accept-loss. For what stays missing there is %s",
 			c.Spell.Command("nova lost accept"))
 	case o.DropDamaged && !o.Rebuild:
 		return r, errors.New("--drop-damaged needs --rebuild")

@@ -236,7 +236,7 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 	c.Buckets, c.Dials = r.Buckets, agreedDials(m.Agreement, c.Dials)
 	if home := m.Home(); isLost(string(home)) {
 		if losses = []string{fmt.Sprintf("bucket %s held all settled objects, whose records are lost with it", home)}; !o.AcceptLoss {
-			return nil, errors.New(losses[0] + ": bring it back, or give --accept-loss")
+			return nil, errors.New(losses[0] + ": bring it back, or give --accept-loss, which gives it up")
 		}
 	}
 	return losses, r.checkMembership(m, slices.Concat(o.Lost, o.Retired))

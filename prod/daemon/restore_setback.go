@@ -43,7 +43,7 @@ func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o R
 	}
 	if err := r.inMemory(ctx, cl, &trial, losses); err != nil {
 		if len(r.Losses) > 0 {
-			return remedy.Restore.After("the old rows are kept. To accept the losses, add --accept-loss, and").Errorf("%w", err)
+			return remedy.Restore.After("the old rows are kept. To give up what is missing, add --accept-loss, and").Errorf("%w", err)
 		}
 		return err
 	}

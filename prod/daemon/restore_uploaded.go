@@ -37,7 +37,7 @@ func checkUploaded(ctx context.Context, cl *Cluster, renamed map[string]string, 
 	}
 	receipts, err := cl.objects[localStore].Do(ctx, core.List(localStore, s3store.MovesPrefix, "", 1), nil)
 	if err == nil && len(receipts.Items) == 0 {
-		return fmt.Errorf("the upload in bucket %s was never compared with its directory, and may lack records: first start nova serve on that directory with --bucket local=s3://%[1]s. If the directory is lost, give --accept-loss", bucket)
+		return fmt.Errorf("the upload in bucket %s was never compared with its directory, and may lack records: first start nova serve on that directory with --bucket local=s3://%[1]s. If the directory is lost, give --accept-loss, which gives up what the upload lacks", bucket)
 	}
 	return err
 }
@@ -61,9 +61,9 @@ func checkCopy(cl *Cluster, s *s3store.Store, began core.Ms, o *RestoreOptions) 
 	switch {
 	case began == 0 && o.AcceptLoss:
 	case began == 0:
-		return fmt.Errorf("%s holds no whole copy, since nova backup copy has never finished there or its state is damaged: run it again. If the source is lost, give --accept-loss", s.Place())
+		return fmt.Errorf("%s holds no whole copy, since nova backup copy has never finished there or its state is damaged: run it again. If the source is lost, give --accept-loss, which gives up what the copy lacks", s.Place())
 	case !o.FromCopy && !o.AcceptLoss:
-		return fmt.Errorf("%s holds a copy of %s, without later records. To move a server there, first start it with its --data and this bucket. If it is lost, start once with a new --data and --restore alone, or give --accept-loss", s.Place(), at)
+		return fmt.Errorf("%s holds a copy of %s, without later records. To move a server there, first start it with its --data and this bucket. If it is lost, start once with a new --data and --restore alone, or give --accept-loss: both give up the later records", s.Place(), at)
 	default:
 		cl.Log.Warn("this is a copy: it lacks what was acknowledged later, and stops being a copy once it is restored", "in", s.Place(), "of", at)
 	}

@@ -36,8 +36,8 @@ type Retirement struct {
 
 // Errors of RetireBucket that an option overrides. Nothing has changed after them.
 var (
-	ErrStillAnswers = errors.New("it still answers: give --force to retire it all the same")
-	ErrOnlyCopies   = errors.New("it has the only copy of records: bring it back, or give --accept-loss")
+	ErrStillAnswers = errors.New("it still answers: give --force to retire it all the same, which gives up its copies")
+	ErrOnlyCopies   = errors.New("it has the only copy of records: bring it back, or give --accept-loss, which gives them up")
 )
 
 func (c *Cluster) retireNeedsFormat() error {
@@ -205,7 +205,7 @@ func (b *allBuckets) checkNoWriter(ctx context.Context, o *RetireOptions, r *Ret
 	}
 	for _, star := range slices.Sorted(maps.Keys(registered)) {
 		if len(stores[star]) == 0 || slices.Contains(stores[star], gone) {
-			return fmt.Errorf("star %s may still write to it: restart the star without this bucket, stop it, or give --accept-loss", star)
+			return fmt.Errorf("star %s may still write to it: restart the star without this bucket, stop it, or give --accept-loss, which gives up what it writes only there", star)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"nova/prod/internal/access"
+	"nova/prod/internal/unfinished"
 	"nova/prod/s2"
 )
 
@@ -91,6 +92,8 @@ func (h *handler) countFailure(r *http.Request, status int, err error) {
 	if failed && !ofClient && r.Context().Err() == nil {
 		h.Roster.CountFailure(err)
 	}
+	_, isIssued := access.IDOf(bearer(r))
+	unfinished.Count(err, isIssued)
 }
 
 // addUsage adds their usage to the basins whose metrics the token may see, if the request asks for it.

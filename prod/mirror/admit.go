@@ -90,7 +90,7 @@ func (c *copier) checkNew() error {
 			c.Log.Warn("the earlier copy has vanished, and a new one is begun", "in", c.place, "made", instant(earlier.Began))
 		})
 	default:
-		return fmt.Errorf("nothing is copied, because the copy of %s has vanished from %s: is its disk mounted, and its address right? To begin a new copy there, give --accept-loss once", instant(earlier.Began), c.place)
+		return fmt.Errorf("nothing is copied, because the copy of %s has vanished from %s: is its disk mounted, and its address right? To begin a new copy there, give --accept-loss once, which gives up the earlier copy", instant(earlier.Began), c.place)
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (c *copier) admit(ctx context.Context) (t *target, present, runs []core.Ite
 	return t, present, runs, c.checkTarget(ctx, t, present, runs)
 }
 
-var errInherited = errors.New("its copy is of the server from whose copy this one was restored. That server's next run would be refused, so a rehearsal must copy to an empty place. If that server is gone for good, give --accept-loss once")
+var errInherited = errors.New("its copy is of the server from whose copy this one was restored. That server's next run would be refused, so a rehearsal must copy to an empty place. If that server is gone for good, give --accept-loss once, which gives up what only its copy has")
 
 func (c *copier) checkTarget(ctx context.Context, t *target, present, runs []core.Item) error {
 	refused := t.state.Admit(present, runs)

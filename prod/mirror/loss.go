@@ -16,7 +16,7 @@ import (
 var ErrLoss = errors.New("A whole copy cannot be made") //nolint:staticcheck // It begins a sentence.
 
 func (c *copier) lossError(cause error, outcome string) error {
-	return fmt.Errorf("%w. %w%s: put the object back, or give --accept-loss. To see what is lost, run %s",
+	return fmt.Errorf("%w. %w%s: put the object back, or give --accept-loss, which gives up what is missing, in the copy too. To see what is lost, run %s",
 		cause, ErrLoss, outcome, c.command("verify"))
 }
 

@@ -25,7 +25,7 @@ func Look(ctx context.Context, s *s3store.Store) (isCopy bool, began core.Ms, er
 	return t.isCopy(), t.state.Whole.Began(), nil
 }
 
-const mendOrAccept = "if its source still exists, repeat the nova backup copy that made it, which mends it. Otherwise use another copy, or give --accept-loss"
+const mendOrAccept = "if its source still exists, repeat the nova backup copy that made it, which mends it. Otherwise use another copy, or give --accept-loss, which gives up what the copy lacks"
 
 // Take makes a copy the store of a restore. It ends any run that still writes to it, and removes what
 // is no part of the last whole one. With acceptLoss it takes a copy that is not whole, and removes nothing

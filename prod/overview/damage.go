@@ -62,7 +62,7 @@ func (o *Overview) tellDamage(ctx context.Context, e *Explanation, id uint64, wa
 			e.tell(0, "further records have no intact copy: %s lists all", o.Spell.Command("nova lost ls"))
 			return errEnough
 		}
-		next := "Put the object back, or give them up: " + o.Spell.Command("nova lost accept") + " " + remedy.Argument(m.Handle())
+		next := "Put the object back. If it is gone for good, give " + remedy.ShellWord(m.Handle()) + " to " + o.Spell.Command("nova lost accept")
 		if m.Accepted {
 			next = "Their loss is accepted: an auditor checks once more, and gives them up"
 		}

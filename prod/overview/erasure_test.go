@@ -40,7 +40,7 @@ func TestAnErasureIsConfirmed(t *testing.T) {
 			if holdFor > 0 {
 				b.hold(holdFor)
 				b.must(s.Delete(b.ctx, id))
-				b.why(o, what, "nova stream recover --abort --basin b")
+				b.why(o, what, "resume it: nova stream recover --basin b")
 			} else {
 				_, err = s.Trim(b.ctx, id, 1)
 				b.must(err)

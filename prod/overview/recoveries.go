@@ -79,14 +79,19 @@ func (o *Overview) holdLine(h daemon.Held) string {
 	if h.Basin == "" {
 		return fmt.Sprintf("a recovery that does not name its stream holds all garbage until %s, or until it has finished", Moment(h.Until))
 	}
-	return fmt.Sprintf("the unfinished recovery of %s holds all garbage until %s. This ends the hold, or without --abort resumes: %s",
-		nameOf(h.Basin, h.Stream), Moment(h.Until), AbortCommand(o.config.Spell, h.Recovery))
+	token := ""
+	if h.Provisional { // Its names lack the token's prefix.
+		token = " with the token that began it"
+	}
+	return fmt.Sprintf("the unfinished recovery of %s holds all garbage until %s. Aborting it would delete its copy, and give up "+
+		"the records that only its hold keeps. If it has stopped, resume it%s: %s",
+		nameOf(h.Basin, h.Stream), Moment(h.Until), token, recoverCommand(o.config.Spell, h.Recovery))
 }
 
+// closedLine has no command, because only a hold knows the source and the time.
 func (o *Overview) closedLine(c Closed) string {
-	ontoItself := daemon.Recovery{Basin: c.Basin, Stream: c.Stream, ToBasin: c.Basin, ToStream: c.Stream}
-	return fmt.Sprintf("%s is closed to clients until its recovery has finished. If that has stopped, run it again, or give it up: %s",
-		nameOf(c.Basin, c.Stream), AbortCommand(o.config.Spell, ontoItself))
+	return nameOf(c.Basin, c.Stream) + " is closed to clients until its recovery has finished. If that has stopped, repeat your command, " +
+		"with the time that it had then. If that time is no longer kept, the command says how to keep what was copied"
 }
 
 func nameOf(basin, stream string) string {
@@ -97,8 +102,15 @@ func nameOf(basin, stream string) string {
 }
 
 // AbortCommand returns the command that gives up a recovery. Its prefix goes before the names of its streams.
+//
+// Deprecated: that command deletes records when it is pasted, so no message prints it.
 func AbortCommand(spell remedy.Speller, r daemon.Recovery) string {
-	words := []string{spell.Command("nova basin recover"), "--abort"}
+	return recoverCommand(spell, r, "--abort")
+}
+
+// recoverCommand returns the command that resumes a recovery, with some further flags.
+func recoverCommand(spell remedy.Speller, r daemon.Recovery, flags ...string) string {
+	words := append([]string{spell.Command("nova basin recover")}, flags...)
 	flag := func(name, value string) {
 		if value != "" {
 			words = append(words, name, remedy.ShellWord(value))

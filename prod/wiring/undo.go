@@ -6,10 +6,15 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
 
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/front"
+	"nova/prod/internal/tenant"
+	"nova/prod/internal/usage"
 	"nova/prod/s2"
 	"nova/prod/streams"
 )
@@ -22,7 +27,7 @@ func tellUndo(on *daemon.Cluster, answer http.ResponseWriter, request *http.Requ
 }
 
 // checkCluster answers client.ClusterHeader, and reports whether the request is meant for this cluster.
-func checkCluster(on *daemon.Cluster, api *front.Config, answer http.ResponseWriter, request *http.Request) bool {
+func checkCluster(on *daemon.Cluster, api *front.Config, left *quotas, answer http.ResponseWriter, request *http.Request) bool {
 	meant := request.Header.Get(client.ClusterHeader)
 	if meant == "" {
 		return true
@@ -40,6 +45,9 @@ func checkCluster(on *daemon.Cluster, api *front.Config, answer http.ResponseWri
 			is.Flags = on.Where
 		}
 		is.Prefix, is.Room = &rights.AutoPrefix, on.DiskRoom()
+		if rights.Tenant != nil && request.Header.Get(s2.RecoveryHeader) != "" {
+			is.Quota = left.of(request.Context(), on, *rights.Tenant)
+		}
 		answer.Header().Set(client.ClusterHeader, is.Encode())
 	} else if !s2.HasCode(err, s2.CodeAuthn) { // The handler refuses a wrong token.
 		// Its own check may succeed, and an answer without the header says that the token has no prefix.
@@ -47,6 +55,34 @@ func checkCluster(on *daemon.Cluster, api *front.Config, answer http.ResponseWri
 		return false
 	}
 	return true
+}
+
+// quotas tells recoveries how many more bytes their tenants may store. It measures anew, because a tenant's
+// account still counts a stream that was just deleted.
+type quotas struct {
+	storedBytes  int64 // the limit; 0: none
+	measurements *rate.Limiter
+}
+
+// measureWithin bounds a measurement, and is the time in which one more is allowed.
+const measureWithin = 10 * time.Second
+
+func newQuotas(storedBytes int64) *quotas {
+	return &quotas{storedBytes, rate.NewLimiter(rate.Every(measureWithin), 5)}
+}
+
+// of returns nil if there is no limit, or no measurement. The limit itself still holds then.
+func (q *quotas) of(ctx context.Context, on *daemon.Cluster, id tenant.ID) *int64 {
+	if q.storedBytes == 0 || !q.measurements.Allow() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, measureWithin)
+	defer cancel()
+	stored, err := usage.MeasureTenant(ctx, on, id)
+	if err != nil {
+		return nil
+	}
+	return new(q.storedBytes - stored)
 }
 
 // ServePast serves a cluster's past by the API, and returns its client. No other can connect.

@@ -30,7 +30,7 @@ func TestAQuestionForTheClusterFailsIfItsTokenCannotBeChecked(t *testing.T) {
 	question.Header.Set("Authorization", "Bearer "+access.NewToken("t"))
 	for code, goesOn := range map[s2.Code]bool{s2.CodeHotServer: false, s2.CodeRateLimited: false, s2.CodeAuthn: true} {
 		answer := httptest.NewRecorder()
-		got := checkCluster(new(daemon.Cluster), &front.Config{Service: uncheckedTokens{code: code}}, answer, question)
+		got := checkCluster(new(daemon.Cluster), &front.Config{Service: uncheckedTokens{code: code}}, newQuotas(0), answer, question)
 		if got != goesOn || !goesOn && !s2.HasCode(s2.DecodeError(answer.Code, answer.Body.Bytes()), code) {
 			t.Errorf("after %s the request goes on: %t, with status %d", code, got, answer.Code)
 		}

@@ -5,6 +5,7 @@ package wiring
 import (
 	"context"
 	"fmt"
+	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -83,7 +84,7 @@ const idleFor = 2 * time.Minute
 // NewServer returns a server for a listener. Both end with the process.
 func (p *Process) NewServer(l net.Listener, h http.Handler) *http.Server {
 	s := &http.Server{Handler: h, ReadHeaderTimeout: idleFor, IdleTimeout: idleFor, MaxHeaderBytes: 16 << 10}
-	s.ErrorLog = slog.NewLogLogger(p.Log.Handler(), slog.LevelWarn)
+	s.ErrorLog = log.New(errorLog{p.Log}, "", 0)
 	front.Speak(s)
 	s.ConnState = p.idle.track
 	p.parts.Lock()
@@ -193,6 +194,7 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 	api.Roster, p.tokens = p.roster, api.Tokens
 	mux := p.newMux(on, forClients)
 	handler := p.Tally.Serve(streams.NewHandler(api, p.Session))
+	left := newQuotas(r.TenantLimits.StoredBytes)
 	mux.HandleFunc("/", func(answer http.ResponseWriter, request *http.Request) {
 		p.requests.begun.Add(1)
 		defer p.requests.ended.Add(1)
@@ -201,7 +203,7 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 			return
 		}
 		tellUndo(on, answer, request)
-		if checkCluster(on, &api, answer, request) {
+		if checkCluster(on, &api, left, answer, request) {
 			handler.ServeHTTP(answer, request)
 		}
 	})

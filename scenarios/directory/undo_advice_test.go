@@ -2,6 +2,7 @@ package directory
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,12 +47,24 @@ func TestTheAdviceAroundAnUndoWorks(t *testing.T) {
 	if out := as(token[:len(token)-4]+"AAAA", false, undo...); !strings.Contains(out, "NOVA_TOKEN=TOKEN nova stream recover") {
 		t.Error(out)
 	}
-	abort := advised(t, r.run(true, "bytes may remain until", local("why", "acme/events")...), "resumes:")
+	resume := advised(t, r.run(true, "bytes may remain until", local("why", "acme/events")...), "resume it:")
+	abort := append(slices.Clone(resume), "--abort")
 	r.awaitStatus("data", "the unfinished recovery of nova-default/acme/events")
 	r.run(true, "ended the hold", abort...)
 	r.run(false, "no such unfinished recovery", abort...)
+	r.run(true, "3 records", resume...)
 	as(token, true, undo...)
 	r.run(true, "the target already had 3 records", undo...)
+
+	// A token for one stream gets a line that it may run.
+	r.fillStream(u.server, "single", texts(2)...)
+	issued, err = r.Command(r.nova, "token", "issue", "single", "--stream", "single", "--may", "read,append,manage", "--server", u.server.URL).Output()
+	must(t, err)
+	token = strings.TrimSpace(string(issued))
+	undo = local(advised(t, as(token, true, "stream", "delete", "single", "--server", u.server.URL), "--bucket:")...)
+	if out := as(token, true, undo...); !strings.Contains(out, "into nova-default/single: 1 stream, 2 records") {
+		t.Error(out)
+	}
 
 	// A change of a policy names the old one.
 	u.call(true, "had --max-age 0", "stream", "set", "events", "--max-age", "180d")
@@ -70,5 +83,5 @@ func TestTheAdviceAroundAnUndoWorks(t *testing.T) {
 	r.run(true, "", local("backup", "now")...)
 	slots := r.files("data/objects/local/*/chain/*/*/*")
 	tool(t, "rm", slots[len(slots)-1])
-	r.run(true, "already had 1 record", advised(t, r.run(false, "is missing in every store", undo...), "without it:")...)
+	r.run(true, "already had 1 record", append(printed(t, r.run(false, "is missing in every store", undo...)), "--accept-loss")...)
 }

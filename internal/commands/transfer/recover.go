@@ -33,7 +33,8 @@ type Recovery struct {
 	Connect func(...client.Option) (*client.Client, error)
 	// AnyCluster allows a target that is not the cluster of the buckets.
 	AnyCluster bool
-	// AcceptLoss opens a result that lacks records, or may.
+	// AcceptLoss opens a result that lacks records, or may. That includes what an earlier run has copied, if its
+	// time is no longer kept.
 	AcceptLoss bool
 
 	// These are told of the progress. Calls may be concurrent.
@@ -44,6 +45,7 @@ type Recovery struct {
 	// A success sets these.
 	Result   Name // as the token names it
 	Policies []Policy
+	Partial  bool // the result has only what an earlier run has copied
 
 	copier Copier
 }
@@ -85,7 +87,9 @@ func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
 		hold.Name = "provisional " + name
 	}
 	past, err := daemon.HoldPast(ctx, r.Config, o, hold)
-	if err != nil {
+	if gone, ok := errors.AsType[*daemon.OutsideError](err); ok {
+		return "", r.keepPartial(ctx, gone)
+	} else if err != nil {
 		return "", unchanged(err)
 	}
 	defer past.Close()
@@ -120,7 +124,7 @@ func (s *session) copyFrom(ctx context.Context, past *daemon.Past) error {
 	source, stop := wiring.ServePast(past, s.keyOptions()...)
 	defer stop()
 	c := &s.copier
-	losses := s.reportLosses(past)
+	losses := s.reportLosses(ctx, past)
 	c.short.Store(losses > 0)
 	target, err := s.connect(s.keyOf(s.order))
 	if err == nil && losses == 0 { // Otherwise the time may be right, although it has no records.
@@ -157,8 +161,12 @@ func (s *session) copyFrom(ctx context.Context, past *daemon.Past) error {
 }
 
 // reportLosses warns of the losses that may concern the result, and counts them unless they are accepted.
-func (s *session) reportLosses(past *daemon.Past) (n int) {
+func (s *session) reportLosses(ctx context.Context, past *daemon.Past) (n int) {
+	harmless := s.slotsBeforeAll(ctx, past)
 	for _, loss := range past.Losses {
+		if slices.ContainsFunc(harmless, func(l restore.SlotLoss) bool { return l.What == loss }) {
+			continue
+		}
 		i := slices.IndexFunc(past.OfStreams, func(l restore.StreamLoss) bool { return l.What == loss })
 		if i >= 0 && !s.covers(Name{past.OfStreams[i].Basin, past.OfStreams[i].Stream}) {
 			continue
@@ -170,4 +178,19 @@ func (s *session) reportLosses(past *daemon.Past) (n int) {
 		}
 	}
 	return n
+}
+
+// slotsBeforeAll returns the lost slots in which no recovered stream can have ended. A gap is a loss of its own.
+func (s *session) slotsBeforeAll(ctx context.Context, past *daemon.Past) []restore.SlotLoss {
+	slots := past.OfSlots
+	if len(slots) == 0 {
+		return nil
+	}
+	if err := s.eachStream(ctx, past, func(in daemon.Info) (err error) {
+		slots, err = past.SlotsBefore(ctx, &in, slots)
+		return err
+	}); err != nil {
+		return nil // Then every loss counts.
+	}
+	return slots
 }

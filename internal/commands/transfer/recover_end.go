@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
 	"nova/internal/human"
 	"nova/prod/client"
 	"nova/prod/daemon"
-	"nova/prod/overview"
 	"nova/prod/s2"
 )
 
@@ -28,7 +28,7 @@ func (s *session) endEarlierHolds(ctx context.Context, buckets *daemon.Cluster) 
 				s.warnIfLeftClosed(ctx, h.Recovery)
 			}
 		case own:
-			s.OnWarning(fmt.Sprintf("the unfinished recovery into %s delays all deletion until %s: %s says how to abort it",
+			s.OnWarning(fmt.Sprintf("the unfinished recovery into %s delays all deletion until %s: %s says how to resume it",
 				targetOf(h.Recovery), human.Instant(timeOf(h.Until)), s.Config.Spell.Command("nova status")))
 		}
 	}
@@ -49,8 +49,8 @@ func (s *session) warnIfLeftClosed(ctx context.Context, o daemon.Recovery) {
 			return
 		}
 	}
-	s.OnWarning(fmt.Sprintf("an earlier run may have left %s unfinished, and closed to clients. To give that up, run: %s",
-		whole, overview.AbortCommand(s.Config.Spell, o)))
+	s.OnWarning(fmt.Sprintf("an earlier run may have left %s unfinished, and closed to clients. "+
+		"Its command with --abort deletes that copy, and leaves this one", whole))
 }
 
 // ErrNothingToAbort is wrapped by the error of an Abort that finds no hold, and nothing closed.
@@ -102,19 +102,18 @@ func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
 	return cmp.Or(err, nothing)
 }
 
+// ofNoRecovery is a key that every closed stream and basin refuses.
+const ofNoRecovery = "of no recovery"
+
 // removeResult deletes the streams that an order keeps closed, and opens its basin. Only a refusal by the
 // server shows that no client has written to a stream.
 func (s *session) removeResult(ctx context.Context, o daemon.Recovery, done func(string)) error {
 	own, errOwn := s.connect(s.keyOf(o))
-	other, errOther := s.connect("of no recovery")
+	other, errOther := s.connect(ofNoRecovery)
 	if err := cmp.Or(errOwn, errOther, s.checkScope(o)); err != nil || !s.closes() {
 		return err
 	}
-	streams := own.Streams(ctx, o.ToBasin, strings.TrimPrefix(o.Prefix, s.implied))
-	if o.ToStream != "" {
-		streams = only(s2.StreamInfo{Name: s.sent(targetOf(o)).Stream})
-	}
-	for info, err := range streams {
+	for info, err := range s.results(ctx, own, o) {
 		var deleted bool
 		if err == nil {
 			deleted, err = deleteIfClosed(ctx, own.Stream(o.ToBasin, info.Name), other.Stream(o.ToBasin, info.Name))
@@ -140,8 +139,25 @@ func (s *session) removeResult(ctx context.Context, o daemon.Recovery, done func
 	return unlessClosed(err)
 }
 
+// results lists the streams into which an order may have written. That of a single stream has only its name.
+func (s *session) results(ctx context.Context, server *client.Client, o daemon.Recovery) iter.Seq2[s2.StreamInfo, error] {
+	if o.ToStream != "" {
+		return only(s2.StreamInfo{Name: s.sent(targetOf(o)).Stream})
+	}
+	return server.Streams(ctx, o.ToBasin, strings.TrimPrefix(o.Prefix, s.implied))
+}
+
 // deleteIfClosed deletes a stream that only one of two recoveries may use.
 func deleteIfClosed(ctx context.Context, own, other *client.Stream) (deleted bool, _ error) {
+	if closed, err := isClosedFor(ctx, own, other); !closed {
+		return false, err
+	}
+	err := own.Delete(ctx)
+	return err == nil, err
+}
+
+// isClosedFor reports whether only the first of two recoveries may use a stream.
+func isClosedFor(ctx context.Context, own, other *client.Stream) (bool, error) {
 	if config, err := own.Config(ctx); err != nil || !isUnfinished(config) {
 		return false, err
 	}
@@ -151,8 +167,7 @@ func deleteIfClosed(ctx context.Context, own, other *client.Stream) (deleted boo
 	if _, err := other.Tail(ctx); !isClosed(err) {
 		return false, err
 	}
-	err := own.Delete(ctx)
-	return err == nil, err
+	return true, nil
 }
 
 // openBasin opens a basin that the client's recovery has created. A token that may not do so has not closed it.

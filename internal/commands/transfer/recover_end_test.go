@@ -52,7 +52,7 @@ func TestASuccessNamesTheTargetThatStaysClosed(t *testing.T) {
 		c.remove(Name{basin, "acme/removed"})
 		a := into("second")
 		must(c.t, a.run(c.t.Context()))
-		if !a.says("recover --abort --basin "+basin+" --at ") || !a.says("--prefix acme/ --to first orders") || a.says("removed") {
+		if !a.says("acme/first unfinished") || a.says("nova ") || a.says("removed") {
 			c.t.Errorf("it has said %q", a.said)
 		}
 		a = into("first")
@@ -71,7 +71,7 @@ func TestAnAbortWithoutATimeGoesBySourceOrByTarget(t *testing.T) {
 			c.t.Errorf("the abort of another source ends with %v", err)
 		}
 		c.wantClosed(result)
-		must(c.t, c.recovery(result, result, time.Time{}).Abort(c.t.Context(), func(string) {})) // as nova status prints it
+		must(c.t, c.recovery(result, result, time.Time{}).Abort(c.t.Context(), func(string) {}))
 		c.wantAbsent(result)
 		c.wantHolds(0)
 	})
@@ -81,17 +81,30 @@ func TestRefusalsByAClosedStreamAreCounted(t *testing.T) {
 	inBubble(t, func(c *cluster) {
 		metrics, err := daemon.Metrics(&daemon.Tally{}, nil)
 		must(c.t, err)
-		sample := func() string {
+		sample := func(name string) string {
 			w := httptest.NewRecorder()
 			metrics.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-			return regexp.MustCompile(`(?m)^nova_recovery_refusals_total .*`).FindString(w.Body.String())
+			return regexp.MustCompile(`(?m)^` + name + ` .*`).FindString(w.Body.String())
 		}
+		const pages, warns = "nova_recovery_refusals_total", "nova_recovery_tenant_refusals_total"
 		c.fill(orders, "a")
-		c.interrupt(c.recovery(orders, result, c.remove(orders)))
-		before := sample()
-		c.wantClosed(result)
-		if sample() == before {
-			c.t.Errorf("the sample stays %q", before)
+		c.interrupt(c.recovery(orders, Name{basin, "acme/s"}, c.remove(orders)))
+		for _, by := range []struct{ token, stream, counts, stays string }{{c.tenant("acme/"), "s", warns, pages}, {"", "acme/s", pages, warns}} {
+			ctx, s := c.t.Context(), c.clientWith(by.token).Stream(basin, by.stream)
+			for i, request := range []func() error{
+				func() error { _, err := s.Tail(ctx); return err },
+				func() error { _, err := s.AppendNothing(ctx); return err },
+				func() error { _, err := s.Configure(ctx, patchTo(keeping(1, 0))); return err },
+				func() error {
+					_, _, err := firstRecord(ctx, c.clientWith(by.token), Name{basin, by.stream})
+					return err
+				},
+			} {
+				counted, other := sample(by.counts), sample(by.stays)
+				if err := request(); !s2.HasCode(err, s2.CodeRateLimited) || sample(by.counts) == counted || sample(by.stays) != other {
+					c.t.Errorf("request %d gets %v, with %s and %s", i, err, sample(by.counts), sample(by.stays))
+				}
+			}
 		}
 	})
 }

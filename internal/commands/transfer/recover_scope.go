@@ -57,7 +57,7 @@ func sameSource(a, b daemon.Recovery) bool { return sourceOf(a) == sourceOf(b) &
 // begin asks the server for its cluster and for the token's prefix.
 func (r *Recovery) begin(ctx context.Context, read format.Cluster) (*session, error) {
 	s := &session{Recovery: r, cluster: read.ID}
-	server, err := r.Connect()
+	server, err := r.Connect(client.AsRecovery(s2.AnyRecovery)) // A recovery also learns its quota.
 	if err == nil {
 		s.server, err = server.Cluster(ctx)
 	}

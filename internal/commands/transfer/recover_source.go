@@ -41,31 +41,40 @@ func (s *session) resultOf(in *daemon.Info) Name {
 // ErrNoRoom is wrapped by the refusal of a recovery that would fill the server's disk.
 var ErrNoRoom = errors.New("the server's disk has too little room")
 
-// checkRoom refuses a recovery that would stop all appends. Each record is written to a slot and rewritten, and
-// the hold keeps both.
+// ErrNoQuota is wrapped by the refusal of a recovery that would exceed its tenant's limit on stored bytes.
+var ErrNoQuota = errors.New("the token's tenant would exceed its limit stored-bytes, and could no longer append")
+
+// checkRoom refuses a recovery that would stop all appends, or those of its tenant. On the disk, each record
+// is written to a slot and rewritten, and the hold keeps both.
 func (s *session) checkRoom(ctx context.Context, past *daemon.Past, target *client.Client) error {
-	if s.server.Room == nil {
+	room, quota := s.server.Room, s.server.Quota
+	if room == nil && quota == nil {
 		return nil
 	}
-	var need int64
+	fits := func(need int64, free *int64) bool { return free == nil || need <= max(*free, 0) }
+	var size int64
 	for _, asksTarget := range []bool{false, true} { // What an earlier run has copied needs no room.
-		need = 0
+		size = 0
 		err := s.eachStream(ctx, past, func(in daemon.Info) error {
 			if to := s.resultOf(&in); asksTarget {
 				tail, _ := target.Stream(to.Basin, to.Stream).Tail(ctx) // Without an answer all records count.
 				in.First = max(in.First, tail.SeqNum)
 			}
 			bytes, err := past.Bytes(ctx, in.ID, in.First)
-			need += 2 * bytes
+			size += bytes
 			return err
 		})
-		if err != nil || need <= max(*s.server.Room, 0) {
+		if err != nil || (fits(2*size, room) && fits(size, quota)) {
 			return err
 		}
 	}
+	if !fits(size, quota) {
+		return fmt.Errorf("%w: the copy needs %d MiB more than it has left. Make room, have the limit raised, "+
+			"or have an operator recover into a name outside the tenant's scope", ErrNoQuota, (size-*quota)>>20+1)
+	}
 	return fmt.Errorf("%w: the recovery needs %d MiB above the reserve, which is twice its records. Add %d MiB, by enlarging the disk "+
 		"or removing other files from it. Deleting streams frees nothing until the recovery has ended",
-		ErrNoRoom, need>>20+1, (need-*s.server.Room)>>20+1)
+		ErrNoRoom, (2*size)>>20+1, (2*size-*room)>>20+1)
 }
 
 // Policy is a retention and a delete-on-empty that some streams had, and that their results lack.

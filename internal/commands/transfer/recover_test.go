@@ -18,6 +18,7 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/prod/client"
 	"nova/prod/daemon"
+	"nova/prod/front"
 	"nova/prod/s2"
 	"nova/prod/streams"
 	"nova/prod/wiring"
@@ -41,7 +42,9 @@ func inBubble(t *testing.T, test func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) { test(newCluster(t)) })
 }
 
-func newCluster(t *testing.T) *cluster {
+func newCluster(t *testing.T) *cluster { return newLimitedCluster(t, front.TenantLimits{}) }
+
+func newLimitedCluster(t *testing.T, limits front.TenantLimits) *cluster {
 	d := daemon.Local()
 	d.Shards, d.PollEvery = 1, 1000
 	s := memstores.Start(t, d)
@@ -55,7 +58,7 @@ func newCluster(t *testing.T) *cluster {
 	life, end := context.WithCancel(context.Background())
 	process, stopServing := wiring.New(c.config.Log), func() {}
 	_, err = process.Start(life, on, wiring.Roles{
-		Stars: []daemon.StarConfig{{ID: "star"}}, Auditors: []daemon.AuditorConfig{{ID: "auditor"}},
+		Stars: []daemon.StarConfig{{ID: "star"}}, Auditors: []daemon.AuditorConfig{{ID: "auditor"}}, TenantLimits: limits,
 		Declare: func(context.Context, *streams.Service) error { return nil },
 		Listen: func(api *http.ServeMux) (string, error) {
 			c.url, stopServing = s.Serve(api)
@@ -382,7 +385,7 @@ func TestOnlyLossesOfTheResultMakeItIncomplete(t *testing.T) {
 		if stream != "" {
 			past.OfStreams = []restore.StreamLoss{{Basin: basin, Stream: stream, What: "a loss"}}
 		}
-		if got := (&session{Recovery: r, order: r.within("")}).reportLosses(past); got != want {
+		if got := (&session{Recovery: r, order: r.within("")}).reportLosses(t.Context(), past); got != want {
 			t.Errorf("a loss of the stream %q counts %d times, want %d", stream, got, want)
 		}
 	}

@@ -38,6 +38,9 @@ func TestSeedsOfRecoveries(t *testing.T) {
 				o = s.drawOrder()
 			}
 		}
+		if !s.hasLoss && steptest.Pick(c, "the window passes", false, false, true) {
+			s.acceptLossLate(o)
+		}
 	}))
 }
 
@@ -160,6 +163,47 @@ func (s *recoverySeed) command(o daemon.Recovery, aborts bool) {
 		}
 	}
 	judge(r, err)
+}
+
+// acceptLossLate repeats an order after the undo window, when holds may have ended. A result opens short only if no
+// hold keeps its source, and it keeps what it had.
+func (s *recoverySeed) acceptLossLate(o daemon.Recovery) {
+	ctx, interrupt := context.WithCancel(s.Context())
+	defer interrupt()
+	if steptest.Pick(s.Case, "the holds end", true, false) {
+		all, err := s.on.Holds(ctx)
+		must(s, err)
+		for _, h := range all {
+			must(s, s.on.EndHold(ctx, h))
+		}
+	}
+	s.backUp()
+	time.Sleep(time.Duration(s.config.Dials.ReadGrace) * time.Millisecond)
+	s.backUp()
+	r, over, held := Recovery{Config: s.config, From: sourceOf(o), To: targetOf(o), At: timeOf(o.At), Prefix: o.Prefix, AcceptLoss: true}, s.link, s.holds()
+	over.fault = drawFault(s.Case, interrupt)
+	r.OnPhase, r.OnCreated, r.OnWarning = func(restore.Phase) {}, func(Name) {}, func(text string) { s.Log(text) }
+	r.Connect = func(options ...client.Option) (*client.Client, error) {
+		return client.New("server.invalid", append(options, client.Over(over))...)
+	}
+	_, err := r.Run(ctx)
+	time.Sleep(100 * time.Millisecond)
+	present := s.contents()
+	s.Logf("%+v, late, ends with %v\nfrom %+v\nto   %+v", o, err, s.present, present)
+	for name, had := range s.present {
+		has, exists := present[name]
+		by := s.closedBy[name]
+		whole := s.past[by.At][Name{by.Basin, cmp.Or(by.Stream, name.Stream)}].records
+		switch {
+		case !exists || (!had.closed && has != had):
+			s.Fatalf("%s has changed", name)
+		case !had.closed:
+		case has.closed && by == o && !over.fault.mayFail():
+			s.Fatalf("%s stays closed", name)
+		case !has.closed && (!strings.HasPrefix(whole, has.records) || (has.records != whole && slices.Contains(held, by))):
+			s.Fatalf("%s is opened with %+v, of %q", name, has, whole)
+		}
+	}
 }
 
 // isSamePast reports whether two orders append the same records to a stream.

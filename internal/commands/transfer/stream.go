@@ -65,7 +65,7 @@ func (s *streamCopy) run(ctx context.Context) error {
 	case errors.Is(err, errShort): // The recovery has warned of the cause.
 	case s.recovers() && isClosed(err):
 		s.refused.Add(1)
-		s.problem(s.from, "not copied: %v. Choose another name, or resume or abort that one as nova status says", err)
+		s.problem(s.from, "not copied: %v. Choose another name, or resume that one as nova status says", err)
 	case s2.HasCode(err, s2.CodeDecryptionFailed):
 		s.needsKey.Store(true)
 		s.problem(s.from, "copied only below number %d: run the command again with the key of that record", s.next)

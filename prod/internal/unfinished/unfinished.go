@@ -6,6 +6,7 @@ package unfinished
 
 import (
 	"crypto/sha256"
+	"errors"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -44,10 +45,34 @@ func Stream(s *format.Stream) Mark {
 	return In(s.Request)
 }
 
-// Refusals counts how often Admit has told a client of this process to retry.
-var Refusals = prometheus.NewCounter(prometheus.CounterOpts{
-	Name: "nova_recovery_refusals_total", Help: "Refusals of clients by a stream or basin that an unfinished recovery keeps closed",
-})
+// These count how often this process has told a client to retry because of a mark. Issued tokens are counted apart,
+// since any tenant can close a stream of its own, and must not page the operator with it.
+var (
+	Refusals = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "nova_recovery_refusals_total",
+		Help: "Refusals of clients without an issued token by a stream or basin that an unfinished recovery keeps closed",
+	})
+	TenantRefusals = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "nova_recovery_tenant_refusals_total",
+		Help: "Refusals of clients with an issued token by a stream or basin that an unfinished recovery keeps closed",
+	})
+)
+
+// closedError wraps the *s2.Error that tells a client to retry.
+type closedError struct{ error }
+
+func (e closedError) Unwrap() error { return e.error }
+
+// Count counts the error that a client gets, if it is such a refusal of Admit.
+func Count(err error, isIssued bool) {
+	switch {
+	case !errors.As(err, new(closedError)):
+	case isIssued:
+		TenantRefusals.Inc()
+	default:
+		Refusals.Inc()
+	}
+}
 
 // Admit refuses a sender the use of the stream or basin of a name, if the mark keeps that closed.
 func (m Mark) Admit(sender Mark, name string) error {
@@ -57,7 +82,6 @@ func (m Mark) Admit(sender Mark, name string) error {
 	case sender != "": // It would wait for ever.
 		return s2.Errorf(s2.CodeExists, "%s is the unfinished result of another recovery", name)
 	}
-	Refusals.Inc()
-	return s2.Errorf(s2.CodeRateLimited, "%s is being recovered, and is closed until it is whole: retry later. "+
-		"If the recovery has stopped, an operator can resume or abort it (see nova why)", name)
+	return closedError{s2.Errorf(s2.CodeRateLimited, "%s is being recovered, and is closed until it is whole: retry later. "+
+		"If the recovery has stopped, an operator can resume it (see nova why)", name)}
 }

@@ -34,7 +34,11 @@ func liveBytes(ref *format.Ref, from uint64) (sum int64) {
 func MeasureTenant(ctx context.Context, meta Reader, t tenant.ID) (bytes int64, err error) {
 	basins := []string{t.Basin}
 	if t.BasinIsPrefix {
-		basins, err = collect(ctx, meta, keys.Basin(t.Basin), true, func(r core.Row) (string, error) { return keys.ParseBasin(r.Key) })
+		prefix, _ := keys.BasinsRange()
+		if t.Basin != "" { // The empty name has a key of its own, which is no prefix of the others.
+			prefix = keys.Basin(t.Basin)
+		}
+		basins, err = collect(ctx, meta, prefix, true, func(r core.Row) (string, error) { return keys.ParseBasin(r.Key) })
 	}
 	if err != nil {
 		return 0, err

@@ -129,6 +129,10 @@ func (h *handler) find(r *http.Request, to s2.Op) (at front.Address, info daemon
 	if err == nil {
 		err = unfinished.Stream(&info.Stream).Admit("", at.Stream)
 	}
+	if err != nil {
+		rights, unchecked := h.authenticate(r) // Only the check of an issued token can fail now.
+		unfinished.Count(err, rights.Tenant != nil || unchecked != nil)
+	}
 	return at, info, err
 }
 

@@ -1,0 +1,140 @@
+package transfer
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/core/keys"
+	"nova/prod/client"
+	"nova/prod/front"
+	"nova/prod/s2"
+)
+
+// interruptHalfway lets a recovery append one batch.
+func (c *cluster) interruptHalfway(a *attempt) {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	defer cancel()
+	appends := 0
+	a.before = func(r *http.Request) error {
+		if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/records") {
+			if appends++; appends > 1 {
+				cancel()
+			}
+		}
+		return ctx.Err()
+	}
+	if err := a.run(ctx); !errors.As(err, new(*Unfinished)) {
+		c.t.Fatalf("the interrupted recovery ends with %v", err)
+	}
+}
+
+func TestWhatWasCopiedCanBeKeptOnceItsSourceIsGone(t *testing.T) {
+	for _, test := range []struct {
+		from, to Name
+		earlier  time.Duration // than the time of the first run
+	}{{orders, result, 0}, {orders, result, time.Hour}, {Name{Basin: basin}, Name{Basin: "other-basin"}, time.Hour}} {
+		inBubble(t, func(c *cluster) {
+			ctx, large, copied := c.t.Context(), strings.Repeat("x", batchBytes*2/3), test.to
+			if copied.Stream == "" {
+				copied.Stream = orders.Stream
+			}
+			c.fill(orders, large+" "+large)
+			at := c.remove(orders)
+			c.interruptHalfway(c.recovery(test.from, test.to, at))
+			run := func(at time.Time, acceptsLoss bool) (*attempt, error) {
+				a := c.recovery(test.from, test.to, at)
+				a.AcceptLoss = acceptsLoss
+				return a, a.run(ctx)
+			}
+			time.Sleep(3 * c.window)
+			if _, err := run(at.Add(-time.Hour), true); err == nil || errors.Is(err, ErrLeftClosed) {
+				c.t.Errorf("while the hold keeps the source, a wrong time ends with %v", err)
+			}
+			c.wantClosed(copied)
+			time.Sleep(2 * time.Minute)
+			if _, err := run(at.Add(-test.earlier), false); !errors.Is(err, ErrLeftClosed) {
+				c.t.Errorf("after the hold it ends with %v", err)
+			}
+			c.wantClosed(copied)
+			if a, err := run(at.Add(-test.earlier), true); err != nil || !a.Partial || !a.says("below number 1.") || !a.says("will be reused") {
+				c.t.Fatalf("accepting the loss ends with %v, and has said %q", err, a.said)
+			}
+			c.fill(copied, "next")
+			c.want(copied, 0, large+" next")
+			c.fill(Name{copied.Basin, "new"}, "a")
+		})
+	}
+}
+
+func TestALostSlotConcernsOnlyTheStreamsThatMayEndInIt(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		_, err := c.on.PauseDuties(c.t.Context(), time.Hour, "the records stay in slots", keys.Denorm)
+		must(c.t, err)
+		time.Sleep(5 * time.Second)
+		earlier, later := Name{basin, "earlier"}, Name{basin, "later"}
+		c.fill(earlier, "a")
+		c.fill(orders, "lost")
+		c.loseLast(keys.SlotsPrefix)
+		words := strings.Repeat("a ", 40) + "b" // Only a slot that is a pipeline further shows that the lost one was committed.
+		c.fill(later, words)
+		at := moment()
+		must(c.t, c.recovery(later, result, at).run(c.t.Context()))
+		c.want(result, 0, words)
+		for _, from := range []Name{earlier, orders} {
+			to := Name{basin, from.Stream + "-2"}
+			if u, _ := errors.AsType[*Unfinished](c.recovery(from, to, at).run(c.t.Context())); u == nil || !u.Short {
+				c.t.Errorf("the recovery of %s ends with %v", from, u)
+			}
+			c.wantClosed(to)
+		}
+	})
+}
+
+func TestATenantsRecoveryFitsItsLimitOrChangesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLimitedCluster(t, front.TenantLimits{StoredBytes: 12_000})
+		whole, body, acme := Name{basin, "acme/orders"}, "", c.tenant("acme/")
+		for len(body) < 5000 { // It must not compress well.
+			body += rand.Text()
+		}
+		c.fill(whole, body+" "+body)
+		time.Sleep(5 * time.Second)
+		at := moment()
+		a := c.recovery(orders, result, at)
+		a.token = acme
+		if err := a.run(t.Context()); !errors.Is(err, ErrNoQuota) || a.says("created") {
+			t.Errorf("beside the original it ends with %v, and has said %q", err, a.said)
+		}
+		c.remove(whole)
+		must(t, a.run(t.Context()))
+		c.want(Name{basin, "acme/result"}, 0, body+" "+body)
+	})
+}
+
+func TestATokenForOneStreamRecoversIt(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		info := tenantToken("one")
+		info.AutoPrefixStreams, info.Scope.Streams = false, &s2.ResourceSet{Exact: &orders.Stream}
+		token, err := c.api.IssueToken(c.t.Context(), info)
+		must(c.t, err)
+		c.fill(orders, "a")
+		a := c.recovery(orders, orders, c.remove(orders))
+		a.token = token
+		must(c.t, a.run(c.t.Context()))
+		c.want(orders, 0, "a")
+		c.wantHolds(0)
+	})
+}
+
+// clientWith returns a client with a token that gives up at once.
+func (c *cluster) clientWith(token string) *client.Client {
+	api, err := client.New(c.url, client.Over(c.over), client.Patience(0), client.Token(token))
+	must(c.t, err)
+	return api
+}
