@@ -15,7 +15,6 @@ import (
 	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/daemon/internal/gate"
-	"nova/prod/s3store"
 )
 
 // ErrAlive is wrapped by the error of a restore that has found running processes.
@@ -68,15 +67,6 @@ func FindRunning(ctx context.Context, c Config, cluster format.Membership) ([]st
 	}
 	defer cl.Close()
 	return cl.findAlive(ctx, false)
-}
-
-// IsStopped reports whether it is sure that no process of a cluster with one store runs. It is FindRunning for
-// a caller that has nothing but that store.
-func IsStopped(ctx context.Context, s3 s3store.Config, store core.Store, cluster format.Membership) bool {
-	c := Config{S3: s3, Log: s3.Log, Dials: agreedDials(cluster.Agreement, DefaultDials())}
-	c.Buckets[core.Standard] = []string{string(store)}
-	running, err := FindRunning(ctx, c, cluster)
-	return err == nil && len(running) == 0
 }
 
 // findAlive names the processes that run: some or, after the whole wait, all.
