@@ -64,12 +64,16 @@ func (a About) Caveat() string {
 
 // Settings is what Inspect has found. Each text names a cause and its remedy.
 type Settings struct {
-	Unsafe   []string // these lose data, or prevent deletes
+	Expiring []string // lifecycle rules that may delete or archive live objects
+	Unsafe   []string // these prevent deletes, or break listings
 	Versions string   // unless empty: deleted bytes may be kept for ever
 	Costly   []string
 	Unseen   []string // what could not be checked
 
 	RulesUnseen bool // so Versions stays, even after its remedy
+
+	DangersUnread  bool // so Expiring and Unsafe say nothing
+	VersionsUnread bool // so Versions says nothing
 }
 
 // Write is a whole object.

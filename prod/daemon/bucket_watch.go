@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"nova/core"
@@ -10,23 +11,40 @@ import (
 	"nova/prod/s3store"
 )
 
-// settingsEvery lets two reads of a bucket's settings fail within an hour. Lifecycle rules act after a day at the earliest.
-const settingsEvery = 15 * time.Minute
+const (
+	// settingsEvery lets two reads of a bucket's settings fail within an hour. Lifecycle rules act after a day at the earliest.
+	settingsEvery = 15 * time.Minute
+	// recheckEvery is the number of those reads between two checks of a store's behaviour, which take about 40 requests.
+	recheckEvery = 3
+	// confirmAfter is the pause before a failed check is repeated. Stores also answer 403 while credentials are renewed.
+	confirmAfter = time.Minute
+)
 
-// watchBucket labels the cluster's folder in a bucket, and reports the bucket's dangerous settings, until ctx ends.
-// The probe has judged those of the start.
+// watchBucket labels the cluster's folder in a bucket, and reports what the next start would refuse or warn of,
+// until ctx ends.
 func (c *Cluster) watchBucket(ctx context.Context, name core.Store) {
 	s, ok := directStore(c.objects[name]).(*s3store.Store)
 	if !ok {
 		return
 	}
-	defer c.files.SetDangers(s.Bucket(), nil)
-	for labelled := false; !c.isRetired(name); {
+	defer c.reportBucket(s.Bucket(), s3store.Verdict{}, nil)
+	var unfit error
+	for labelled, untilRecheck := false, recheckEvery; !c.isRetired(name); {
+		c.reportBucket(s.Bucket(), s.Verdict(), unfit)
 		labelled = labelled || c.labelFolder(ctx, s)
 		if wait.Sleep(ctx, settingsEvery) != nil {
 			return
 		}
-		c.checkSettings(ctx, s)
+		readSettings(ctx, s)
+		if untilRecheck--; untilRecheck > 0 || c.unprobed {
+			continue
+		}
+		switch err := c.recheck(ctx, s); { // Without an answer the last result stays, and the next round tries again.
+		case err == nil:
+			unfit, untilRecheck = nil, recheckEvery
+		case errors.Is(err, s3store.ErrAbility):
+			unfit = err
+		}
 	}
 }
 
@@ -41,16 +59,37 @@ func (c *Cluster) labelFolder(ctx context.Context, s *s3store.Store) bool {
 	return err == nil
 }
 
-// checkSettings leaves the last report as it is if the store does not answer.
-func (c *Cluster) checkSettings(ctx context.Context, s *s3store.Store) {
+// readSettings leaves the store's verdict as it is if the store does not answer.
+func readSettings(ctx context.Context, s *s3store.Store) {
 	ctx, cancel := context.WithTimeout(ctx, admitWithin)
 	defer cancel()
-	dangers, err := s.Dangers(ctx)
-	if err != nil {
-		return
+	_, _ = s.Dangers(ctx)
+}
+
+// recheck returns a refusal only if a second check confirms it.
+func (c *Cluster) recheck(ctx context.Context, s *s3store.Store) error {
+	once := func() error {
+		ctx, cancel := context.WithTimeout(ctx, max(admitWithin, admitRequests*c.s3.Latency()))
+		defer cancel()
+		return s.Recheck(ctx)
 	}
-	c.files.SetDangers(s.Bucket(), dangers)
-	for _, danger := range dangers {
-		c.Log.Error("a bucket's settings are unsafe, and no process will start on it", "bucket", s.Bucket(), "why", danger)
+	if err := once(); !errors.Is(err, s3store.ErrAbility) {
+		return err
 	}
+	if err := wait.Sleep(ctx, confirmAfter); err != nil {
+		return err
+	}
+	return once()
+}
+
+// reportBucket puts a bucket's dangers into the log, the status and a metric. A cost is only a note.
+func (c *Cluster) reportBucket(bucket string, v s3store.Verdict, unfit error) {
+	if unfit != nil {
+		v.Dangers = append(v.Dangers, "no process would start on it: "+unfit.Error())
+	}
+	c.files.SetDangers(bucket, v.Dangers)
+	for _, danger := range v.Dangers {
+		c.Log.Error("a bucket is unsafe", "bucket", bucket, "why", danger)
+	}
+	c.files.SetNote("bucket "+bucket, v.Cost)
 }

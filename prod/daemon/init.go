@@ -211,6 +211,11 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 		}
 		return m, nil
 	}
+	for _, s := range fresh {
+		if err := i.checkSettings(ctx, s, m.Cluster); err != nil {
+			return m, err
+		}
+	}
 	m.Stores = slices.Clone(m.Stores)
 	for _, s := range fresh {
 		if err := s.WriteClusterIn(ctx, m.Cluster, m.Format()); err != nil {
@@ -222,6 +227,15 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 		m.Stores = append(m.Stores, s.Name())
 	}
 	return m, nil
+}
+
+// checkSettings is stricter than the probe of a start, which stops no cluster for a mere cost. The buckets
+// of a cluster in format 0 are in use already.
+func (i *initialization) checkSettings(ctx context.Context, s *s3store.Store, c format.Cluster) error {
+	if i.Unprobed || i.Migrating {
+		return nil
+	}
+	return s.CheckNew(ctx, c)
 }
 
 // checkShards refuses another number than the cluster's: markers would be where nobody looks for them.

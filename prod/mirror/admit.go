@@ -48,7 +48,7 @@ func (c *copier) readMembership(ctx context.Context) (m format.Membership, err e
 
 // prepare refuses a target with another cluster, and one that fails its probe, unless that is nil. It makes
 // an empty target the cluster's, and mends the object that says so.
-func (c *copier) prepare(ctx context.Context, m format.Membership, probe func(context.Context) error) error {
+func (c *copier) prepare(ctx context.Context, m format.Membership, probe targetProbe) error {
 	found, err := c.to.clusters(ctx)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (c *copier) prepare(ctx context.Context, m format.Membership, probe func(co
 		}
 	}
 	if probe != nil {
-		if err := c.to.retry(ctx, 0, probe); err != nil {
+		if err := c.to.retry(ctx, 0, func(ctx context.Context) error { return probe(ctx, len(found) > 0) }); err != nil {
 			return fmt.Errorf("nothing is copied, because the target must be fit for a server: %w", err)
 		}
 	}

@@ -130,7 +130,7 @@ var errChanged = errors.New("the source changes faster than it is copied")
 
 // copy begins again whenever the source has deleted something that it still needs. Each such run copies
 // only what is new, and so is shorter than the one before.
-func (c *copier) copy(ctx context.Context, m format.Membership, to *s3store.Store, probe func(context.Context) error) error {
+func (c *copier) copy(ctx context.Context, m format.Membership, to *s3store.Store, probe targetProbe) error {
 	c.to, c.place = patient(to, c.Limits, c.Log), to.Place()
 	if err := c.prepare(ctx, m, probe); err != nil {
 		return err

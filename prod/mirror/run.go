@@ -118,16 +118,21 @@ func Connect(c s3store.Config, name core.Store) (*s3store.Store, error) {
 	return endpoint.Store(core.Store(bucket), s3store.Bucket{Name: bucket})
 }
 
+// targetProbe refuses a bucket that is unfit for a server.
+type targetProbe func(ctx context.Context, hasCopy bool) error
+
 // probeOf returns the probe of a bucket, in the folder of the cluster. It needs no object that names the
 // cluster, so a bucket that is refused stays empty.
-func probeOf(to s3store.Config, name core.Store) func(context.Context) error {
+func probeOf(to s3store.Config, name core.Store) targetProbe {
 	inFolder := to
 	inFolder.Prefix = path.Join(to.Prefix, to.Cluster.ID)
 	if _, err := inFolder.Root(); err == nil { // It may be too long.
 		to = inFolder
 	}
 	to.Cluster, to.SinglePut = format.Cluster{}, true
-	return func(ctx context.Context) error {
+	to.AllowUnsafeLifecycle = false // It is meant for the source: no alert would watch the copy.
+	return func(ctx context.Context, hasCopy bool) error {
+		to.InUse = hasCopy
 		s, err := Connect(to, name)
 		if err != nil {
 			return err

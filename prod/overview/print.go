@@ -27,6 +27,9 @@ func (s *Status) Print(to io.Writer) error {
 	for _, r := range s.Reasons {
 		fmt.Fprintf(&b, "  ! %s\n", human.EscapeLine(r))
 	}
+	for _, note := range s.Usage.Notes {
+		fmt.Fprintf(&b, "  note: %s\n", human.EscapeLine(note))
+	}
 	for _, p := range pausesOf(s.Pauses) {
 		fmt.Fprintf(&b, "  ‖ %s\n", p)
 	}

@@ -45,6 +45,7 @@ type Usage struct {
 
 	Unreachable []string `json:"unreachable_stars,omitempty"` // by the reports of other stars
 	Files       []string `json:"unusable_files,omitempty"`    // why stars cannot use their tokens or certificates
+	Notes       []string `json:"notes,omitempty"`             // costs that leave the cluster healthy
 
 	Clients Clients         `json:"clients"`
 	Waits   waits.Shortages `json:"waits,omitempty"` // of all stars
@@ -151,6 +152,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		u.Tenants = append(u.Tenants, r.Tenants...)
 		u.Limits = tenant.Totals{Values: cmp.Or(u.Limits.Values, r.Limits.Values), Refused: u.Limits.Refused.Plus(r.Limits.Refused)}
 		u.Files = append(u.Files, r.Files...)
+		u.Notes = append(u.Notes, r.Notes...)
 		for kind, rate := range r.Requests {
 			u.Requests[kind] += rate
 		}
@@ -158,6 +160,8 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 			longest = r
 		}
 	}
+	slices.Sort(u.Notes)
+	u.Notes = slices.Compact(u.Notes) // All processes see the same.
 	u.Tenants = tenant.Busiest(u.Tenants)
 	for _, m := range members {
 		if u.InUse = max(u.InUse, m.InUse); m.Quota > 0 {

@@ -49,6 +49,10 @@ type Config struct {
 	// AllowVersioning accepts a versioned bucket although no lifecycle rule is seen to expire its
 	// noncurrent versions.
 	AllowVersioning bool
+	// AllowUnsafeLifecycle accepts lifecycle rules that may delete or archive live objects. They are still reported.
+	AllowUnsafeLifecycle bool
+	// InUse says that the buckets already hold a cluster, so that Probe only warns of a cost. Cluster implies it.
+	InUse bool
 	// SinglePut says that no multipart upload will be begun, so the store need not have them.
 	SinglePut bool
 	// Cluster is whose the buckets must be: its id stands before every key, and no
@@ -106,10 +110,11 @@ type Endpoint struct {
 	life    context.Context // ends with Close
 	end     context.CancelFunc
 
-	allowVersioning bool
-	singlePut       flag
-	reads, writes   usualLatency
-	smallWrites     usualLatency
+	allowVersioning, allowUnsafeLifecycle, inUse bool
+
+	singlePut     flag
+	reads, writes usualLatency
+	smallWrites   usualLatency
 
 	mu     sync.Mutex
 	stores map[core.Store]*Store
@@ -173,6 +178,7 @@ func Connect(c Config) (*Endpoint, error) {
 	}
 	e.renewed, e.about, e.renamed, e.spell = renewed, about, c.Renamed, c.Spell
 	e.clock.now, e.allowVersioning = c.Now, c.AllowVersioning
+	e.allowUnsafeLifecycle, e.inUse = c.AllowUnsafeLifecycle, c.InUse || isID(c.Cluster.ID)
 	e.singlePut.Store(c.SinglePut || !about.Multipart)
 	e.http = e.clientOver(c.Transport)
 	if err := e.chooseProtocol(&c); err != nil {

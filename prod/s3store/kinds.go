@@ -50,7 +50,8 @@ type protocol struct {
 	attach   func(*Store) error // gives a new store its medium
 	firstPut func(*probe) error
 	settings []check
-	dangers  func(*probe) ([]string, error) // see Store.Dangers
+	// inspect reads the bucket's settings. It may write and delete the key scratch, unless that is empty.
+	inspect func(p *probe, scratch string) (provider.Settings, error)
 }
 
 // About says what the stores of a configuration can do.
@@ -94,7 +95,7 @@ func (e *Endpoint) chooseProtocol(c *Config) error {
 
 func (e *Endpoint) useBackend(b Backend) {
 	e.backend = b
-	e.dangers = func(*probe) ([]string, error) { return nil, nil } // It has no settings.
+	e.inspect = func(*probe, string) (none provider.Settings, _ error) { return none, nil }
 	e.attach = func(s *Store) error {
 		if only, _ := b.Location(); s.bucket != only {
 			return fmt.Errorf("%s holds only the bucket %s, and not %s: move it to S3 before you add buckets", e.url, only, s.bucket)
@@ -106,7 +107,7 @@ func (e *Endpoint) useBackend(b Backend) {
 
 func (e *Endpoint) useCloud(cloud provider.Cloud) {
 	e.cloud, e.counts.cloud = cloud, cloud
-	e.protocol = protocol{firstPut: (*probe).firstPlainPut, settings: cloudSettingsChecks, dangers: (*probe).cloudDangers}
+	e.protocol = protocol{firstPut: (*probe).firstPlainPut, settings: []check{settingsCheck}, inspect: (*probe).inspectCloud}
 	e.attach = func(s *Store) error {
 		if s.express {
 			return fmt.Errorf("%s has no directory buckets: leave out --express-directory", e.about.Name)
@@ -144,7 +145,7 @@ func (e *Endpoint) useS3(c *Config) error {
 		e.options.BaseEndpoint = aws.String(c.URL)
 	}
 	e.client = s3.New(e.options, over(e.http))
-	e.protocol = protocol{firstPut: (*probe).firstPut, settings: s3SettingsChecks, dangers: (*probe).lifecycleDangers}
+	e.protocol = protocol{firstPut: (*probe).firstPut, settings: s3SettingsChecks, inspect: (*probe).inspectS3}
 	e.attach = func(s *Store) error {
 		s.medium, s.objects = remote{s}, &s3Bucket{e: e, name: s.bucket, express: s.express}
 		s.client = s3.New(e.options, over(s.http))

@@ -51,7 +51,8 @@ var ErrUploads = errors.New("--s3-single-put needs no multipart uploads")
 // promises (on put and on complete, a second writer included), that lets a
 // request in after its expiry, that has no suffix reads, that does not say
 // definitely that an object is absent, whose listings are wrong, or whose bucket
-// keeps versions for ever or expires objects. Every process calls it at its start.
+// expires objects. It refuses one that keeps versions for ever only if no cluster uses it
+// yet. Every process calls it at its start.
 func (s *Store) Probe(ctx context.Context) (Abilities, error) {
 	p := &probe{s: s, ctx: ctx, findings: &findings{}}
 	defer p.cleanUp()
@@ -80,21 +81,20 @@ var (
 	firstCheck       = check{"permission to write", (*probe).writes}
 	s3SettingsChecks = []check{
 		{"whether the bucket keeps versions", (*probe).versions},
-		{"a bucket that does not expire objects", (*probe).lifecycle},
-		{"a bucket that frees deleted objects", (*probe).versionsExpire},
+		settingsCheck,
 		{"delete markers that hide their objects", (*probe).deleteMarkers},
 	}
-	cloudSettingsChecks = []check{{"the bucket's settings", (*probe).cloudSettings}}
-	objectChecks        = [][]check{
+	settingsCheck = check{"the bucket's settings", (*probe).settings}
+	objectChecks  = [][]check{
 		{{"create-once on put", (*probe).createOnce}, {"suffix reads", (*probe).tails}},
 		{raceCheck},
 		{{"a definite answer for what is absent", (*probe).absence}},
 		{{"complete listings, in order", (*probe).listings}},
-		{{"checksums of puts", (*probe).checksums}},
 		{{"deletes", (*probe).deletes}},
 		{leftoversCheck},
 	}
 	expiryCheck    = check{"expiry of signed requests", (*probe).expiry}
+	checksumsCheck = check{"checksums of puts", (*probe).checksums}
 	raceCheck      = check{"one winner among concurrent creates", (*probe).raceCreates}
 	leftoversCheck = check{"what earlier probes left", (*probe).findLeftovers}
 	uploadChecks   = [][]check{
@@ -104,12 +104,18 @@ var (
 	}
 )
 
-// sequences follow firstCheck. Those of uploads come last, so any other error takes precedence.
-func (s *Store) sequences() [][]check {
+// requiredSequences follow firstCheck. Nova cannot do without what they check.
+func (s *Store) requiredSequences() [][]check {
 	all := slices.Concat([][]check{s.e.settings}, objectChecks)
 	if s.e.about.RefusesLateWrites {
 		all = append(all, []check{expiryCheck})
 	}
+	return all
+}
+
+// sequences adds what Nova adapts to. Those of uploads come last, so any other error takes precedence.
+func (s *Store) sequences() [][]check {
+	all := append(s.requiredSequences(), []check{checksumsCheck})
 	if !s.e.singlePut.Load() {
 		all = append(all, uploadChecks...)
 	}
@@ -178,6 +184,7 @@ type probe struct {
 type findings struct {
 	results sync.Map         // a Need by its name
 	judged  []format.Cluster // whose folders the settings must suit; none: the endpoint's own
+	quiet   bool             // the settings are only read: the caller reports or refuses them
 
 	mu   sync.Mutex
 	keys []string  // to delete at the end

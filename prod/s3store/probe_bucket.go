@@ -57,53 +57,31 @@ func (p *probe) writes() error {
 	return explain(core.Reply{Outcome: outcome(f)}, f, core.OK, "a put")
 }
 
-// cloudSettings refuses or reports what a provider.Cloud finds in the bucket's settings.
-func (p *probe) cloudSettings() error {
-	found, err := p.s.e.cloud.Inspect(p.ctx, p.s.http, p.s.bucket, p.folders(), p.s.e.prefix+p.key("settings"))
-	if err != nil {
-		reply, err := failed(core.KList, err)
-		return explain(reply, err, core.OK, "a request for them")
+// inspectS3 reads the lifecycle rules. Rules that abort incomplete uploads may stay: the shortest gives
+// them a day, Nova's take minutes, and one that is gone begins anew.
+func (p *probe) inspectS3(string) (found provider.Settings, err error) {
+	onlyReads := p.firstKey == "" // Otherwise the check versions has run.
+	if onlyReads {
+		found.VersionsUnread = !p.readVersioning()
 	}
-	if found.Versions != "" && !p.s.e.allowVersioning {
-		conjunction := "or"
-		if found.RulesUnseen {
-			conjunction = "and then"
-		}
-		found.Unsafe = append(found.Unsafe, found.Versions+", "+conjunction+" give --s3-allow-versioning")
+	found.Expiring, err = p.readRules()
+	found.Versions = p.keptVersions()
+	if err == nil {
+		return found, nil
 	}
-	for _, text := range found.Costly {
-		p.s.e.log.Warn(text, "bucket", p.s.bucket)
+	f := faultOf(core.KList, err)
+	unanswered, decidesStart := outcome(f) == core.Unknown, p.s.judge(found, p.inUse()).refusal != nil
+	if unanswered && (onlyReads || decidesStart) {
+		return found, f
 	}
-	for _, text := range found.Unseen {
-		p.s.e.log.Info(text, "bucket", p.s.bucket)
+	// Other answers are those of a bucket without rules, or of a server without any.
+	found.DangersUnread = unanswered || f.Status == http.StatusForbidden
+	found.VersionsUnread = found.VersionsUnread || unanswered
+	if found.DangersUnread && !p.quiet {
+		p.s.e.log.Warn("cannot check whether a lifecycle rule expires objects of this bucket: allow s3:GetLifecycleConfiguration (s3express: for a directory bucket), or make sure that there is none",
+			"store", string(p.s.name), "bucket", p.s.bucket, "err", f)
 	}
-	if len(found.Unsafe) > 0 {
-		return fmt.Errorf("%w: %s", ErrAbility, strings.Join(found.Unsafe, "; "))
-	}
-	return nil
-}
-
-// lifecycle refuses a bucket with a rule that takes live objects away. Rules that abort
-// incomplete uploads may stay: the shortest gives them a day, Nova's take minutes, and
-// one that is gone begins anew.
-func (p *probe) lifecycle() error {
-	dangers, err := p.readRules()
-	if err != nil {
-		// Other answers are those of a bucket without rules, or of a server without any.
-		f := faultOf(core.KList, err)
-		if outcome(f) == core.Unknown && p.versioning == types.BucketVersioningStatusEnabled && !p.s.e.allowVersioning {
-			return explain(core.Reply{Outcome: core.Unknown}, f, core.OK, "reading the lifecycle rules of a versioned bucket")
-		}
-		if f.Status == http.StatusForbidden || outcome(f) == core.Unknown {
-			p.s.e.log.Warn("cannot check whether a lifecycle rule expires objects of this bucket: allow s3:GetLifecycleConfiguration (s3express: for a directory bucket), or make sure that there is none",
-				"store", string(p.s.name), "bucket", p.s.bucket, "err", f)
-		}
-		return nil
-	}
-	if len(dangers) > 0 {
-		return fmt.Errorf("%w: %s", ErrAbility, strings.Join(dangers, "; "))
-	}
-	return nil
+	return found, nil
 }
 
 // readRules sets p.rules, and describes those that take live objects away.

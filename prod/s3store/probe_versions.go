@@ -17,20 +17,27 @@ import (
 // Nova never names a version. In a versioned bucket its deletes leave delete markers, and only the
 // bucket's lifecycle rules free storage.
 
-// versions finds out whether the bucket keeps what is deleted. A policy may hide the bucket's state,
-// but not the delete marker. A version id alone proves nothing: R2 sends one and keeps no versions.
+// readVersioning sets p.versioning, and reports whether the bucket shows it.
 //
 // A bucket's settings are read without the guard, because those of a directory bucket are at
 // another host, which serves no objects.
-func (p *probe) versions() error {
-	if !p.s.express {
-		out, err := repeatFor(p.ctx, core.KList, func(ctx context.Context) (*s3.GetBucketVersioningOutput, error) {
-			return p.s.e.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &p.s.bucket})
-		})
-		if err == nil {
-			p.versioning = out.Status
-		}
+func (p *probe) readVersioning() bool {
+	if p.s.express {
+		return true
 	}
+	out, err := repeatFor(p.ctx, core.KList, func(ctx context.Context) (*s3.GetBucketVersioningOutput, error) {
+		return p.s.e.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &p.s.bucket})
+	})
+	if err == nil {
+		p.versioning = out.Status
+	}
+	return err == nil
+}
+
+// versions finds out whether the bucket keeps what is deleted. A policy may hide the bucket's state,
+// but not the delete marker. A version id alone proves nothing: R2 sends one and keeps no versions.
+func (p *probe) versions() error {
+	p.readVersioning()
 	if p.versioning == types.BucketVersioningStatusEnabled || p.firstVersion == "" || p.firstVersion == "null" {
 		return nil
 	}
@@ -49,16 +56,14 @@ func (p *probe) versions() error {
 	return nil
 }
 
-// versionsExpire refuses a bucket in which deleted bytes would stay for ever.
-func (p *probe) versionsExpire() error {
-	if p.versioning != types.BucketVersioningStatusEnabled || p.s.e.allowVersioning {
-		return nil
+// keptVersions returns provider.Settings.Versions.
+func (p *probe) keptVersions() string {
+	folder := p.folderWithout(expiresVersions)
+	if p.versioning != types.BucketVersioningStatusEnabled || folder == "" {
+		return ""
 	}
-	if folder := p.folderWithout(expiresVersions); folder != "" {
-		return fmt.Errorf("%w: versioning is on, and no lifecycle rule is seen that expires the noncurrent versions under %q, so deleted bytes would stay for ever: "+
-			"add one with NoncurrentVersionExpiration, without NewerNoncurrentVersions and filtered by prefix only, or give --s3-allow-versioning", ErrAbility, folder)
-	}
-	return nil
+	return fmt.Sprintf("versioning is on, and no lifecycle rule is seen that expires the noncurrent versions under %q, so deleted records are never erased, and stay billed: "+
+		"add one with NoncurrentVersionExpiration, without NewerNoncurrentVersions and filtered by prefix only", folder)
 }
 
 // warnOfMarkers says so if delete markers pile up.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -33,6 +34,8 @@ type Store struct {
 	checkParts   flag            // the way to the server has no TLS, and a part's ETag is its MD5
 	partsRefused flag            // that was logged
 	markersBlock flag            // a delete marker fails a conditional create
+
+	settings atomic.Pointer[provider.Settings] // as they were last seen; nil: never
 }
 
 var _ exec.ObjectStore = (*Store)(nil)

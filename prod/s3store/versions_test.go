@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/internal/testkit/tier"
 	"nova/prod/embedded"
 	"nova/prod/s3store"
@@ -57,10 +58,22 @@ func TestProbeOfVersionedBuckets(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, log := provider(t, c.config, versioned(c.rules, c.quirk))
+			onlyCosts := c.fails == refused
+			if onlyCosts { // That stops only a cluster that does not use the bucket yet.
+				c.fails, c.warns = "", refused
+			}
+			err := s.CheckNew(t.Context(), format.Cluster{ID: s3store.NewID()})
+			if strings.Contains(fmt.Sprint(err), refused) != onlyCosts {
+				t.Errorf("a new cluster: %v", err)
+			}
 			if _, err := s.Probe(t.Context()); (err != nil) != (c.fails != "") || !strings.Contains(fmt.Sprint(err), c.fails) {
 				t.Errorf("%v, want %q", err, c.fails)
 			}
-			if want := min(len(c.warns), 1); log.saying("level=") != want || want == 1 && log.saying(c.warns) != 1 {
+			want := min(len(c.warns), 1)
+			if onlyCosts { // Whether delete markers pile up depends on the rule.
+				want += log.saying("ExpiredObjectDeleteMarker")
+			}
+			if log.saying("level=") != want || (want > 0 && log.saying(c.warns) != 1) {
 				t.Errorf("%d lines are logged, want %q", log.saying("level="), c.warns)
 			}
 		})
@@ -73,7 +86,7 @@ func TestADeleteMarkerIsNoObject(t *testing.T) {
 	server, err := embedded.StartVersityProcess(t.Context(), embedded.ProcessConfig{Buckets: []string{"kept"}, Versioned: true})
 	must(t, err)
 	t.Cleanup(func() { must(t, server.Stop()) })
-	e, err := s3store.Connect(s3store.Config{URL: server.S3.URL, AccessKey: server.S3.AccessKey, SecretKey: server.S3.SecretKey, AllowVersioning: true})
+	e, err := s3store.Connect(s3store.Config{URL: server.S3.URL, AccessKey: server.S3.AccessKey, SecretKey: server.S3.SecretKey, InUse: true})
 	must(t, err)
 	t.Cleanup(e.Close)
 	s, err := e.Store("kept", s3store.Bucket{Name: "kept"})

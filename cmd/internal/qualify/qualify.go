@@ -70,6 +70,7 @@ type check struct {
 func Check(ctx context.Context, config s3store.Config, bucket string) (Report, error) {
 	c := &check{config: config, bucket: s3store.Bucket{Name: bucket, Express: s3store.NamesDirectory(bucket)}}
 	c.config.Log = slog.New(reporter{c})
+	c.config.AllowUnsafeLifecycle = false // A check that passes says that Nova is safe there.
 	var err error
 	if c.plain, err = c.connect("bucket", format.Cluster{}); err != nil {
 		return Report{}, err

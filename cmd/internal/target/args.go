@@ -32,7 +32,8 @@ var (
 	}, placeOfBuckets...)
 	// switches take no argument.
 	switches = []string{
-		"express-directory", "local-dials", "postgres-allow-fsync-off", "s3-allow-versioning", "s3-host-style", "s3-single-put",
+		"express-directory", "local-dials", "postgres-allow-fsync-off", "s3-allow-unsafe-lifecycle", "s3-allow-versioning",
+		"s3-host-style", "s3-single-put",
 	}
 )
 

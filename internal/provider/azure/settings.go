@@ -16,6 +16,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 	account, _, err := in.call(ctx, via, http.MethodGet, "", url.Values{"restype": {"account"}, "comp": {"properties"}}, http.StatusOK)
 	switch {
 	case provider.Is(err, provider.Refused):
+		found.DangersUnread = true
 		found.Unseen = append(found.Unseen, "cannot check whether the account has a hierarchical namespace: make sure that it has none")
 	case err != nil:
 		return found, err
@@ -24,6 +25,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 		return found, nil
 	}
 	if scratch == "" {
+		found.VersionsUnread = true
 		return found, nil
 	}
 	written, err := in.put(ctx, via, provider.Write{Key: scratch})
@@ -31,7 +33,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 		return found, err
 	}
 	if written.Get("X-Ms-Version-Id") != "" {
-		found.Versions = "blob versioning is on, so deleted bytes stay until a lifecycle policy deletes previous versions, " +
+		found.Versions = "blob versioning is on, so deleted records are not erased, and stay billed, until a lifecycle policy deletes previous versions, " +
 			"and Nova cannot see such policies: add one for this container"
 		found.RulesUnseen = true
 	}

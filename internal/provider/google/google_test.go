@@ -88,8 +88,12 @@ func TestSettings(t *testing.T) {
 	const versioned = `"versioning": {"enabled": true}, `
 	for document, want := range map[string]string{
 		`"storageClass": "STANDARD"`:                                        "",
-		rule(`"age": 30`):                                                   "unsafe",
-		rule(`"age": 30, "matchesPrefix": ["team/id/data/x"]`):              "unsafe",
+		rule(`"age": 30`):                                                   "expiring",
+		rule(`"age": 1, "matchesSuffix": [".tmp", ".tar.gz"]`):              "",
+		rule(`"age": 1, "matchesSuffix": [".tmp", "f"]`):                    "expiring",
+		rule(`"age": 1, "matchesSuffix": [".incident"]`):                    "expiring",
+		rule(`"age": 1, "matchesSuffix": [".tmp/0000"]`):                    "expiring",
+		rule(`"age": 30, "matchesPrefix": ["team/id/data/x"]`):              "expiring",
 		rule(`"age": 30, "matchesPrefix": ["other/"]`):                      "",
 		rule(`"daysSinceCustomTime": 0`):                                    "",
 		`"retentionPolicy": {"retentionPeriod": "60"}`:                      "unsafe",
@@ -109,8 +113,8 @@ func TestSettings(t *testing.T) {
 			}
 			_, _ = fmt.Fprintf(w, "{%s}", document)
 		})
-		got := strings.Repeat("unsafe", len(s.Unsafe)) + strings.Repeat("costly", len(s.Costly)) + strings.Repeat("unseen", len(s.Unseen)) + strings.Repeat("versions", min(len(s.Versions), 1))
-		if err != nil || got != want {
+		got := strings.Repeat("expiring", len(s.Expiring)) + strings.Repeat("unsafe", len(s.Unsafe)) + strings.Repeat("costly", len(s.Costly)) + strings.Repeat("unseen", len(s.Unseen)) + strings.Repeat("versions", min(len(s.Versions), 1))
+		if err != nil || got != want || s.DangersUnread != (want == "unseen") {
 			t.Errorf("%s: %+v, %v; want %q", document, s, err, want)
 		}
 	}

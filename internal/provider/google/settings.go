@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -28,6 +29,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 	s, err := get[settings](ctx, c, via, bucketPath(bucket), url.Values{})
 	if provider.Is(err, provider.Refused) {
 		found.Unseen = []string{"cannot check the bucket's lifecycle rules, retention, versioning and soft delete: allow storage.buckets.get, or make sure that no rule deletes objects"}
+		found.DangersUnread, found.VersionsUnread = true, true
 		return found, nil
 	} else if err != nil {
 		return found, err
@@ -37,7 +39,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 		case live && r.Action.Type == "SetStorageClass" && slices.Contains(coldClasses, r.Action.StorageClass):
 			found.Costly = append(found.Costly, fmt.Sprintf("lifecycle rule %d moves Nova's objects to class %s, which has retrieval fees and a minimum duration: make sure that this pays", i+1, r.Action.StorageClass))
 		case live && r.Action.Type == "Delete":
-			found.Unsafe = append(found.Unsafe, fmt.Sprintf("its lifecycle rule %d deletes objects, and would take live data: remove the rule, or limit it to a prefix that is not Nova's", i+1))
+			found.Expiring = append(found.Expiring, fmt.Sprintf("its lifecycle rule %d deletes objects, and would take live data: remove the rule, or limit it to a prefix that is not Nova's", i+1))
 		}
 	}
 	if s.RetentionPolicy != nil {
@@ -48,7 +50,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 	}
 	for _, folder := range folders {
 		if s.Versioning.Enabled && !slices.ContainsFunc(s.Lifecycle.Rule, func(r rule) bool { return r.deletesVersions(folder) }) {
-			found.Versions = fmt.Sprintf("versioning is on, and no lifecycle rule deletes the noncurrent versions under %q, so deleted bytes would stay for ever: add one with daysSinceNoncurrentTime and without numNewerVersions", folder)
+			found.Versions = fmt.Sprintf("versioning is on, and no lifecycle rule deletes the noncurrent versions under %q, so deleted records are never erased, and stay billed: add one with daysSinceNoncurrentTime and without numNewerVersions", folder)
 		}
 	}
 	if seconds, _ := s.SoftDeletePolicy.RetentionDurationSeconds.Int64(); seconds > 0 {
@@ -77,9 +79,17 @@ type rule struct {
 	}
 }
 
-// applies is false for a rule that needs a custom time, which none of Nova's objects has.
+// applies is false for a rule that needs a custom time or a suffix that none of Nova's objects has.
 func (r rule) applies() bool {
-	return r.Condition.DaysSinceCustomTime == nil && r.Condition.CustomTimeBefore == ""
+	c := r.Condition
+	suffixFits := len(c.MatchesSuffix) == 0 || slices.ContainsFunc(c.MatchesSuffix, mayEndKey)
+	return suffixFits && c.DaysSinceCustomTime == nil && c.CustomTimeBefore == ""
+}
+
+// mayEndKey reports whether a key of Nova's may end in a suffix. Users' names occur only in folders, so
+// the extensions are known: that of incident files, and that of a folder's labels.
+func mayEndKey(suffix string) bool {
+	return slices.Contains([]string{"", ".incident", ".nova"}, path.Ext(suffix))
 }
 
 // reachesLive reports whether the rule may apply to a current object in a folder.

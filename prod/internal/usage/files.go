@@ -11,12 +11,41 @@ import (
 	"nova/internal/reload"
 )
 
-// Files has the state of the files that a process reads again when they change, and of the buckets' settings.
-// The zero value has none.
+// Files has the state of the files that a process reads again when they change, of the buckets' settings,
+// and of the database. The zero value has none.
 type Files struct {
 	mu      sync.Mutex
 	errors  map[string]error    // by the flag that names the file
 	dangers map[string][]string // by bucket
+	notes   map[string]string   // by subject
+}
+
+// Vacuum is the subject of the note about what holds back PostgreSQL's vacuum.
+const Vacuum = "PostgreSQL"
+
+// SetNote notes what an operator should know about a subject, although the cluster is healthy; "": nothing.
+func (f *Files) SetNote(subject, text string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.notes == nil {
+		f.notes = map[string]string{}
+	}
+	f.notes[subject] = text
+}
+
+// noted returns the notes whose subjects have a prefix.
+func (f *Files) noted(prefix string) (all []string) {
+	if f == nil {
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, subject := range slices.Sorted(maps.Keys(f.notes)) {
+		if text := f.notes[subject]; text != "" && strings.HasPrefix(subject, prefix) {
+			all = append(all, fmt.Sprintf("%s: %.1000s", subject, text))
+		}
+	}
+	return all
 }
 
 // Set notes why the file of a flag cannot be used; nil: it can.

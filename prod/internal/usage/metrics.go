@@ -19,8 +19,9 @@ var (
 	diskFree    = prometheus.NewDesc("nova_disk_free", "Free bytes and inodes on the disk of a server without a bucket; +Inf without a limit", []string{"unit"}, nil)
 	diskReserve = prometheus.NewDesc("nova_disk_reserve", "The value of nova_disk_free below which appends are refused", []string{"unit"}, nil)
 	badFiles    = prometheus.NewDesc("nova_unusable_files", "Files of --tokens and --tls-cert that have changed and cannot be used, so that their previous contents apply", nil, nil)
-	badBuckets  = prometheus.NewDesc("nova_unsafe_buckets", "Buckets whose settings would delete records, or prevent deletes", nil, nil)
-	credentials = prometheus.NewDesc("nova_credential_problems", "Certificates in use that are invalid or about to expire, and credentials for S3 that are refused or cannot be renewed", nil, nil)
+	badBuckets  = prometheus.NewDesc("nova_unsafe_buckets", "Buckets whose settings would delete records or prevent deletes, or that no longer pass the checks of a start", nil, nil)
+	credentials = prometheus.NewDesc("nova_credential_problems", "Certificates in use that are invalid or about to expire, credentials that are refused or cannot be renewed, and files or settings of PostgreSQL that would prevent the next start", nil, nil)
+	vacuumHeld  = prometheus.NewDesc("nova_postgres_vacuum_blocked", "1 while an old transaction or a replication slot holds back PostgreSQL's vacuum", nil, nil)
 )
 
 // SecondsLeft is how long it takes until appends are refused, at a growth in bytes a second. It is
@@ -37,7 +38,7 @@ func SecondsLeft(s core.Space, growth float64) float64 {
 
 // Describe implements prometheus.Collector.
 func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, diskFree, diskReserve, badFiles, badBuckets, credentials, appends, appendedBytes, reads, readBytes, storedBytes, tenantLimit, tenantRefusals} {
+	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, diskFree, diskReserve, badFiles, badBuckets, credentials, vacuumHeld, appends, appendedBytes, reads, readBytes, storedBytes, tenantLimit, tenantRefusals} {
 		to <- d
 	}
 	m.Waits.Describe(to)
@@ -66,6 +67,7 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	gauge(badFiles, unusable)
 	gauge(credentials, others)
 	gauge(badBuckets, float64(len(m.Files.unsafeBuckets())))
+	gauge(vacuumHeld, float64(len(m.Files.noted(Vacuum))))
 	for kind, n := range m.Requests() {
 		to <- prometheus.MustNewConstMetric(s3Requests, prometheus.CounterValue, float64(n), kind)
 	}

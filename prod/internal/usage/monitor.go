@@ -103,7 +103,7 @@ func (m *Monitor) publish(ctx context.Context, to exec.Metastore, process, unrea
 	report := m.report()
 	host, _ := os.Hostname() // The problem matters more than the place.
 	report.Unreachable, report.Files = unreachable, m.Files.problems(host)
-	report.BackupOvertaken = m.BackupOvertaken()
+	report.BackupOvertaken, report.Notes = m.BackupOvertaken(), m.Files.noted("")
 	m.Basins.report(&report)
 	if report.Observed == 0 {
 		return nil

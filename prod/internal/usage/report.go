@@ -28,6 +28,7 @@ type Report struct {
 	Requests    map[string]float64 `json:"requests"`              // to S3, a second, by kind
 	Unreachable string             `json:"unreachable,omitempty"` // why this star cannot forward to another
 	Files       []string           `json:"files,omitempty"`       // why it cannot use its files
+	Notes       []string           `json:"notes,omitempty"`       // see Files.SetNote
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 

@@ -1,0 +1,148 @@
+package s3store
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/internal/provider"
+)
+
+// Verdict is what a bucket's settings mean for a cluster.
+type Verdict struct {
+	Dangers []string // would take live objects, or prevent their deletion
+	Cost    string   // unless empty: deleted records are kept for ever
+	refusal error    // why no process may start
+}
+
+// judge decides about a bucket's settings: for a start, for nova bucket check, and for a running server.
+// A mere cost keeps a cluster from beginning to use a bucket, but never from going on.
+func (s *Store) judge(found provider.Settings, inUse bool) Verdict {
+	v := Verdict{Dangers: slices.Concat(found.Expiring, found.Unsafe)}
+	refused := slices.Clone(found.Unsafe)
+	if len(found.Expiring) > 0 && !s.e.allowUnsafeLifecycle {
+		refused = append(refused, strings.Join(found.Expiring, "; ")+
+			". To accept that risk, as while you move the records away, give a server --s3-allow-unsafe-lifecycle")
+	}
+	if found.Versions != "" && !s.e.allowVersioning {
+		conjunction := "or"
+		if found.RulesUnseen {
+			conjunction = "and then"
+		}
+		v.Cost = found.Versions + ", " + conjunction + " give --s3-allow-versioning"
+		if !inUse {
+			refused = append(refused, v.Cost)
+		}
+	}
+	if len(refused) > 0 {
+		v.refusal = fmt.Errorf("%w: %s", ErrAbility, strings.Join(refused, "; "))
+	}
+	return v
+}
+
+// Verdict judges the settings as Probe, Recheck or Dangers has last seen them. It sends nothing.
+func (s *Store) Verdict() Verdict {
+	if last := s.settings.Load(); last != nil {
+		return s.judge(*last, true)
+	}
+	return Verdict{}
+}
+
+// remember stores the settings, and returns them. What could not be read stays as it was last seen, so
+// that a withdrawn permission ends no alert.
+func (s *Store) remember(found provider.Settings) provider.Settings {
+	last := s.settings.Load()
+	if last != nil && found.DangersUnread {
+		found.Expiring, found.Unsafe = last.Expiring, last.Unsafe
+	}
+	if last != nil && found.VersionsUnread {
+		found.Versions, found.RulesUnseen = last.Versions, last.RulesUnseen
+	}
+	s.settings.Store(&found)
+	return found
+}
+
+// Dangers reads the bucket's settings, and describes each that would take the cluster's live objects or prevent
+// their deletion. Settings that Nova may not read count as they were last seen. It writes nothing.
+func (s *Store) Dangers(ctx context.Context) ([]string, error) {
+	found, err := s.e.inspect(&probe{s: s, ctx: ctx, findings: &findings{quiet: true}}, "")
+	if err != nil {
+		return nil, err
+	}
+	return s.judge(s.remember(found), true).Dangers, nil
+}
+
+// CheckNew refuses a bucket whose settings do not suit a cluster that is about to use it. Settings that
+// cannot be read now are left to the cluster's first Probe.
+func (s *Store) CheckNew(ctx context.Context, c format.Cluster) error {
+	ctx, cancel := context.WithTimeout(ctx, max(firstTryWithin, firstTryRequests*s.e.Latency()))
+	defer cancel()
+	scratch := s.e.root + c.ID + "/" + ProbePrefix + strings.ToLower(rand.Text())
+	found, err := s.e.inspect(&probe{s: s, ctx: ctx, findings: &findings{judged: []format.Cluster{c}, quiet: true}}, scratch)
+	if refusal := s.judge(found, false).refusal; err == nil && refusal != nil {
+		return fmt.Errorf("store %s (%s): %s: %w", s.name, s.place(), settingsCheck.name, refusal)
+	}
+	return nil
+}
+
+// Recheck repeats the checks of Probe that can refuse a start, on a store that is in use. Its error wraps
+// ErrAbility if the store no longer behaves as Nova needs. For the bucket's settings, see Verdict.
+func (s *Store) Recheck(ctx context.Context) error {
+	if !s.e.about.Networked { // A directory has no settings, and its behaviour is Nova's own.
+		return nil
+	}
+	p := &probe{s: s, ctx: ctx, findings: &findings{quiet: true}}
+	defer p.cleanUp()
+	if err := p.run([]check{firstCheck}); err != nil {
+		return err
+	}
+	return concurrently(s.requiredSequences(), p.runApart)
+}
+
+// inUse reports whether the bucket already holds a cluster that is judged.
+func (p *probe) inUse() bool { return p.s.e.inUse || len(p.judged) > 0 }
+
+// settings refuses the bucket's settings, or warns of them.
+func (p *probe) settings() error {
+	var scratch string
+	if p.s.e.cloud != nil {
+		scratch = p.s.e.prefix + p.key("settings")
+	}
+	found, err := p.s.e.inspect(p, scratch)
+	if err != nil {
+		reply, err := failed(core.KList, err)
+		return explain(reply, err, core.OK, "a request for them")
+	}
+	v := p.s.judge(p.s.remember(found), p.inUse())
+	if p.quiet { // The checks that follow must run, whatever the verdict.
+		return nil
+	}
+	warnings := found.Costly
+	if v.refusal == nil {
+		warnings = slices.Concat(warnings, v.Dangers, []string{v.Cost})
+	}
+	for _, text := range warnings {
+		if text != "" {
+			p.s.e.log.Warn(text, "bucket", p.s.bucket)
+		}
+	}
+	for _, text := range found.Unseen {
+		p.s.e.log.Info(text, "bucket", p.s.bucket)
+	}
+	return v.refusal
+}
+
+// inspectCloud repeats only reads: a second write of the scratch key would be refused.
+func (p *probe) inspectCloud(scratch string) (provider.Settings, error) {
+	inspect := func(ctx context.Context) (provider.Settings, error) {
+		return p.s.e.cloud.Inspect(ctx, p.s.http, p.s.bucket, p.folders(), scratch)
+	}
+	if scratch != "" {
+		return inspect(p.ctx)
+	}
+	return repeatFor(p.ctx, core.KList, inspect)
+}

@@ -1,0 +1,82 @@
+package s3store_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"nova/prod/s3store"
+)
+
+const expiringRule = "<Rule><ID>old</ID><Status>Enabled</Status><Expiration><Days>30</Days></Expiration></Rule>"
+
+// changing returns a store whose quirk can be replaced.
+func changing(t *testing.T, c s3store.Config) (_ *s3store.Store, _ *lines, set func(quirk)) {
+	var current atomic.Pointer[quirk]
+	s, log := provider(t, c, func(w http.ResponseWriter, r *http.Request) bool {
+		q := current.Load()
+		return q != nil && *q != nil && (*q)(w, r)
+	})
+	return s, log, func(q quirk) { current.Store(&q) }
+}
+
+func TestUnreadableSettingsKeepTheLastVerdict(t *testing.T) {
+	s, _, set := changing(t, s3store.Config{})
+	ofSettings := func(r *http.Request) bool { return r.URL.Query().Has("lifecycle") || r.URL.Query().Has("versioning") }
+	for _, step := range []struct {
+		name          string
+		quirk         quirk
+		fails, unsafe bool
+	}{
+		{"a new rule", versioned(expiringRule, nil), false, true},
+		{"a withdrawn permission", refusing(403, "AccessDenied", ofSettings), false, true},
+		{"an outage", refusing(500, "InternalError", ofSettings), true, true},
+		{"neither rules nor versioning", nil, false, false},
+	} {
+		set(step.quirk)
+		dangers, err := s.Dangers(t.Context())
+		v := s.Verdict()
+		if (err != nil) != step.fails || (len(v.Dangers) > 0) != step.unsafe || (v.Cost != "") != step.unsafe {
+			t.Errorf("after %s: %+v, %v", step.name, v, err)
+		}
+		if err == nil && len(dangers) != len(v.Dangers) {
+			t.Errorf("after %s the dangers are %q, and the verdict %+v", step.name, dangers, v)
+		}
+	}
+}
+
+func TestAnAllowedRuleIsStillADanger(t *testing.T) {
+	s, log := provider(t, s3store.Config{AllowUnsafeLifecycle: true}, versioned(expiringRule, nil))
+	_, err := s.Probe(t.Context())
+	must(t, err)
+	if dangers := s.Verdict().Dangers; len(dangers) != 1 || log.saying("expires objects") != 1 {
+		t.Errorf("the dangers are %q, and %d are logged", dangers, log.saying("expires objects"))
+	}
+}
+
+func TestRecheckFindsWhatAStartWouldRefuse(t *testing.T) {
+	s, log, set := changing(t, s3store.Config{})
+	denying := func(method, suffix string) quirk {
+		return refusing(403, "AccessDenied", func(r *http.Request) bool { return r.Method == method && strings.HasSuffix(r.URL.Path, suffix) })
+	}
+	for says, q := range map[string]quirk{
+		"s3:ListBucket":       denying(http.MethodGet, "/absent"),
+		"permission to write": denying(http.MethodPut, "/version"),
+		"a second put of a key": func(_ http.ResponseWriter, r *http.Request) bool {
+			return r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/once") // 200, also for the second
+		},
+	} {
+		set(versioned(expiringRule, q))
+		if err := s.Recheck(t.Context()); !errors.Is(err, s3store.ErrAbility) || !strings.Contains(fmt.Sprint(err), says) {
+			t.Errorf("%v, want %q", err, says)
+		}
+	}
+	set(versioned(expiringRule, nil))
+	must(t, s.Recheck(t.Context()))
+	if v := s.Verdict(); len(v.Dangers) != 1 || v.Cost == "" || log.saying("level=") > 0 {
+		t.Errorf("the verdict is %+v, and %d lines are logged", v, log.saying("level="))
+	}
+}
