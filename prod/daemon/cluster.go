@@ -150,6 +150,7 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	}
 	cl.background.Go(cl.watchOutages)
 	cl.watchCredentials(&c)
+	cl.watchDatabase()
 	if cloud := c.S3.Cloud; cloud != nil {
 		cl.Log.Info(cloud.About().Caveat())
 	}

@@ -3,9 +3,13 @@ package daemon
 import (
 	"context"
 	"slices"
+	"time"
 
 	"nova/core"
+	"nova/internal/reload"
+	"nova/internal/wait"
 	"nova/prod/exec"
+	"nova/prod/internal/usage"
 )
 
 // watchCredentials puts the problems of the store's credentials into the log and the status.
@@ -14,6 +18,31 @@ func (c *Cluster) watchCredentials(from *Config) {
 	if c.credentials != nil {
 		c.WatchFile("credentials", func(ctx context.Context, report func(error)) { c.credentials.Watch(ctx, c.Log, report) })
 	}
+}
+
+// selfChecking is a metastore that finds problems which no request shows; see pgmeta.Database.
+type selfChecking interface {
+	StartProblem() error
+	VacuumNote() string
+}
+
+// watchDatabase puts them into the status and the metrics. It sends nothing, so the metrics have them
+// also while the metastore takes no report.
+func (c *Cluster) watchDatabase() {
+	db, ok := c.meta.(selfChecking)
+	if !ok {
+		return
+	}
+	c.WatchFile("postgres", func(ctx context.Context, report func(error)) {
+		for wait.Sleep(ctx, time.Second) == nil {
+			problem := db.StartProblem()
+			if problem != nil {
+				problem = reload.Problem(problem.Error())
+			}
+			report(problem)
+			c.files.SetNote(usage.Vacuum, db.VacuumNote())
+		}
+	})
 }
 
 // lockedOut returns an error if the credentials are refused, and no standard store works. Unlike an

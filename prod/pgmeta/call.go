@@ -56,12 +56,13 @@ type request struct {
 	function string
 	args     [][]byte      // after the two that all functions take
 	timeout  time.Duration // 0: callTimeout
+	priority priority
 }
 
 // call performs a request that may be repeated.
 func (d *Database) call(ctx context.Context, l lane, r request) ([]row, error) {
 	return l.perform(ctx, func() ([]row, error) {
-		return d.send(true, func(run uint64) (request, bool) {
+		return d.send(true, r.priority, func(run uint64) (request, bool) {
 			return r, ctx.Err() == nil && exec.MayUseConnection(ctx, run)
 		})
 	})
@@ -90,10 +91,11 @@ func (l lane) perform(ctx context.Context, send func() ([]row, error)) ([]row, e
 
 // send performs the request that admit returns once the connection and the run are chosen. It tries
 // again if the request met another run, where it did nothing, or is repeatable and met a closed connection.
-func (d *Database) send(repeatable bool, admit func(run uint64) (request, bool)) ([]row, error) {
+// So a request that is given up while it waits for a connection is never sent.
+func (d *Database) send(repeatable bool, rank priority, admit func(run uint64) (request, bool)) ([]row, error) {
 	const tries = 3
 	for try := 1; ; try++ {
-		c, err := d.pool.take(d.life)
+		c, err := d.pool.take(d.life, rank)
 		if err != nil {
 			_ = wait.Sleep(d.life, reconnectPause)
 			return nil, err
@@ -149,7 +151,7 @@ func (d *Database) invoke(c *conn, known *run, r request) ([]row, error) {
 // functions, they need no new version of the schema. The result is text.
 func (d *Database) inspect(ctx context.Context, l lane, sql string) ([]row, error) {
 	return l.perform(ctx, func() ([]row, error) {
-		c, err := d.pool.take(d.life)
+		c, err := d.pool.take(d.life, ordinary)
 		if err != nil {
 			return nil, err
 		}
@@ -174,7 +176,9 @@ func (d *Database) identify(ctx context.Context, c *conn, known *run) error {
 		return err
 	}
 	rows, err := d.invoke(c, known, request{function: "identify", args: [][]byte{bigint(randomID())}})
-	if err != nil {
+	if code := codeOf(err); d.onlyReads.Load() && (code == codeNoRight || code == codeReadOnly) {
+		return errUnusedRun
+	} else if err != nil {
 		return err
 	}
 	d.pool.closeIdle()

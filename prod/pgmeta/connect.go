@@ -178,10 +178,11 @@ func describe(hosts []*pgconn.Config) string {
 }
 
 // requirePrimary also has the server notice a client whose machine has vanished, which could otherwise
-// keep a connection for hours, or the lock if the last bytes of a call were lost.
+// keep a connection for hours, or the lock if the last bytes of a call were lost. It sends no SET if the
+// role has these settings, because RDS Proxy no longer shares a connection after one.
 func requirePrimary(ctx context.Context, c *pgconn.PgConn) (writable bool, err error) {
-	results, err := c.Exec(ctx, `SELECT pg_is_in_recovery(), current_setting('transaction_read_only');
-		SET tcp_keepalives_idle = 15; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3`).ReadAll()
+	results, err := c.Exec(ctx, `SELECT pg_is_in_recovery(), current_setting('transaction_read_only'),
+		concat_ws(' ', current_setting('tcp_keepalives_idle'), current_setting('tcp_keepalives_interval'), current_setting('tcp_keepalives_count'))`).ReadAll()
 	if err != nil {
 		return false, err
 	}
@@ -189,7 +190,10 @@ func requirePrimary(ctx context.Context, c *pgconn.PgConn) (writable bool, err e
 	if string(answer[0]) != "f" {
 		return false, ErrStandby
 	}
-	return string(answer[1]) == "off", nil
+	if string(answer[2]) != "15 5 3" {
+		err = c.Exec(ctx, `SET tcp_keepalives_idle = 15; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3`).Close()
+	}
+	return string(answer[1]) == "off", err
 }
 
 // explainLogin says why a host has given no connection, and what to do.
@@ -218,7 +222,9 @@ func (c *Config) explainLogin(err error) error {
 		}
 		return fmt.Errorf("%s: remove it from the URL", cause)
 	case code == codeTooMany:
-		return fmt.Errorf("%w, and raise max_connections (%s)", ErrUnavailable, cause)
+		return refusal{fmt.Errorf("%s: close other sessions, or raise max_connections or the connection limit", cause), true}
+	case code != "" && !strings.HasPrefix(code, classRestarting):
+		return refusal{fmt.Errorf("%s: check the server, and any pooler in front of it", cause), true}
 	case strings.Contains(cause, "x509:") || strings.Contains(cause, "tls:") || strings.Contains(cause, "refused TLS"):
 		return fmt.Errorf("%s: check sslmode, sslrootcert and the server's certificate", cause)
 	}

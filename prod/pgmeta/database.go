@@ -37,6 +37,8 @@ type Config struct {
 	Schema       string
 	// Create makes the schema if it is absent.
 	Create bool
+	// AllowReader accepts a role that may only read. The database then neither ends leases nor compacts.
+	AllowReader bool
 	// AllowFsyncOff is for a server whose storage makes commits durable. The schema must be made with it.
 	AllowFsyncOff bool
 	// History is how long a revision stays readable after it was last current or read. The longest of
@@ -56,6 +58,10 @@ type Database struct {
 
 	// Each kind of call has its own bound, so that none starves another. Each session has one for renewals.
 	reads, counts, writes, upkeep, identifying lane
+
+	onlyReads atomic.Bool            // the role may not write
+	unfit     atomic.Pointer[error]  // why checkStart has failed
+	blocker   atomic.Pointer[string] // what holds back vacuum
 
 	alarm    spaceAlarm
 	queue    queue
@@ -80,10 +86,13 @@ func Open(ctx context.Context, c Config) (*Database, error) {
 		return nil, fmt.Errorf("PostgreSQL (%s): %w", d, explain(err))
 	}
 	d.background.Go(d.sendWrites)
-	d.background.Go(d.watchVacuum)
+	if d.onlyReads.Load() {
+		return d, nil
+	}
+	d.background.Go(d.watch)
 	d.background.Go(func() { d.repeat("record that its disk is full", d.publishAlarm) })
 	d.background.Go(func() { d.repeat("end expired leases", d.expire) })
-	d.background.Go(func() { d.repeat("compact the history", d.compact) })
+	d.background.Go(func() { d.repeat("compact the history", d.paced(d.compact)) })
 	return d, nil
 }
 
@@ -108,7 +117,7 @@ func newDatabase(c Config) (*Database, error) {
 		upkeep: make(lane, 2), identifying: make(lane, 1),
 	}
 	d.life, d.end = context.WithCancel(context.Background())
-	d.pool.config, d.pool.life = &d.config, d.life
+	d.pool.config, d.pool.life, d.pool.login = &d.config, d.life, d.pool.connect
 	d.queue.filled = make(chan struct{}, 1)
 	d.run.Store(&run{})
 	return d, nil

@@ -27,7 +27,9 @@ var (
 		"run ALTER ROLE ... SET default_transaction_isolation = 'read committed'")
 	errForeign    = errors.New("the schema has tables that are not Nova's, or are damaged: choose another schema")
 	errNotAllowed = errors.New("the request was not sent: the server was restarted or replaced, and is yet to be checked")
-	errClosed     = errors.New("the connections to PostgreSQL are closed")
+	errUnusedRun  = errors.New("no server has used the database since it was restarted or copied, and a role that only reads cannot be the first: " +
+		"start a server, or connect as the schema's owner")
+	errClosed = errors.New("the connections to PostgreSQL are closed")
 )
 
 const grantRights = "connect as the schema's owner, or GRANT the user CONNECT and CREATE on the database, " +
@@ -54,6 +56,8 @@ const (
 	codeDiskFull     = "53100"
 	codeTooMany      = "53300"
 	codeLockTimedOut = "55P03"
+
+	classRestarting = "57" // begins the codes of a server that starts or stops
 )
 
 // codeOf returns "" for an error that is not the server's.

@@ -91,7 +91,7 @@ func TestOnlyReplicatedCommitsAreSeen(t *testing.T) {
 
 	late := writeRequest([]*txn{{session: c.Session.(*session), writes: []core.Write{core.Put("a", "timed out")}}})
 	late.timeout = 2 * time.Second
-	_, err = c.db.send(false, func(uint64) (request, bool) { return late, true })
+	_, err = c.db.send(false, ordinary, func(uint64) (request, bool) { return late, true })
 	equal(t, "a timeout", errors.Is(err, ErrUnavailable), true)
 	primary.Await("SELECT count(*) "+waiting, "1")
 	c.awaitProblem("waits for the synchronous standby")

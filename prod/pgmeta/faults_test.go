@@ -67,7 +67,7 @@ func TestOneBrokenConnectionLeavesTheOthers(t *testing.T) {
 	t.Parallel()
 	s := pgtest.Start(t)
 	c := openIdle(t, Config{URL: s.URL()})
-	doomed, err := c.db.pool.connect(t.Context())
+	doomed, err := c.db.pool.add(t.Context())
 	must(t, err)
 	pid, err := doomed.script("SELECT pg_backend_pid()")
 	must(t, err)

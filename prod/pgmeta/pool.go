@@ -18,20 +18,53 @@ const idleFor = 45 * time.Second
 const probeWithin = 500 * time.Millisecond
 
 // pool keeps idle connections to the primary. The lanes bound their number.
+//
+// A call that finds no idle connection logs in for itself, so that a login that hangs delays no other.
+// Once a login is refused, only retry logs in, and the calls share the connections that are open.
 type pool struct {
 	config *Config
 	life   context.Context
+	login  func(context.Context) (*conn, error) // connect, except in simulated time
 
 	mu      sync.Mutex
 	idle    []*conn // the most recently used last
+	busy    int     // connections that calls have
 	address string  // of the host that last gave a connection
+
+	refused      error // the last refusal, while retry runs
+	refusedSince time.Time
+	waiting      [2][]chan *conn // by priority; only while refused is set, nothing is idle, and something is busy
 }
 
-func (p *pool) take(ctx context.Context) (*conn, error) {
-	if p.life.Err() != nil {
-		return nil, errClosed
-	}
-	for c := p.takeIdle(); c != nil; c = p.takeIdle() {
+// priority orders the calls that wait for a connection.
+type priority int
+
+const (
+	ordinary priority = iota
+	urgent            // the renewal of a lease
+)
+
+// take returns a connection, which the caller must give back. ctx bounds a login. The wait for another
+// call's connection is bounded by the timeouts of calls.
+func (p *pool) take(ctx context.Context, rank priority) (*conn, error) {
+	for p.life.Err() == nil {
+		c, turn, err := p.request(rank)
+		switch {
+		case err != nil:
+			return nil, err
+		case turn != nil:
+			select {
+			case c = <-turn:
+			case <-p.life.Done():
+			}
+		case c == nil:
+			if c, err = p.add(ctx); !isRefusal(err) {
+				return c, err
+			}
+		}
+		if c == nil {
+			continue
+		}
 		if c.suspect {
 			_, _ = c.query("SELECT 1", nil, probeWithin) // A failure shows in c.broken.
 			c.suspect = false
@@ -41,28 +74,40 @@ func (p *pool) take(ctx context.Context) (*conn, error) {
 		}
 		p.give(c)
 	}
-	return p.connect(ctx)
+	return nil, errClosed
 }
 
-func (p *pool) takeIdle() *conn {
+// request returns an idle connection, or a turn for a busy one, or why there is none to wait for. If it
+// returns nothing, the caller logs in. A turn that gets nil must be requested again.
+func (p *pool) request(rank priority) (c *conn, turn chan *conn, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for len(p.idle) > 0 && time.Since(p.idle[0].used) > idleFor {
+	for p.refused == nil && len(p.idle) > 0 && time.Since(p.idle[0].used) > idleFor {
 		p.idle[0].close()
 		p.idle = p.idle[1:]
 	}
-	if len(p.idle) == 0 {
-		return nil
+	switch last := len(p.idle) - 1; {
+	case last >= 0 && p.refused == nil:
+		c, p.idle = p.idle[last], p.idle[:last]
+	case last >= 0: // None can be replaced, so all are kept in use.
+		c, p.idle = p.idle[0], p.idle[1:]
+		c.suspect = c.suspect || time.Since(c.used) > idleFor
+	case p.refused != nil && p.busy > 0:
+		turn = make(chan *conn, 1)
+		p.waiting[rank] = append(p.waiting[rank], turn)
+		return nil, turn, nil
+	default:
+		return nil, nil, p.refused
 	}
-	c := p.idle[len(p.idle)-1]
-	p.idle = p.idle[:len(p.idle)-1]
-	return c
+	p.busy++
+	return c, nil, nil
 }
 
 // give takes a connection back. If it is broken, the idle ones are probed before their next use, since
-// the server may allow no new ones. After a timeout they are closed: each probe would time out too.
+// the server may allow no new ones. After a timeout they are closed, unless new ones are known to be refused:
+// each probe would time out too.
 func (p *pool) give(c *conn) {
-	if c.silent {
+	if _, refused := p.refusal(); c.silent && refused == nil {
 		p.closeIdle()
 	}
 	if c.broken {
@@ -70,6 +115,14 @@ func (p *pool) give(c *conn) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	for _, rank := range []priority{urgent, ordinary} {
+		if turns := p.waiting[rank]; len(turns) > 0 && !c.broken {
+			p.waiting[rank] = turns[1:]
+			turns[0] <- c
+			return
+		}
+	}
+	p.busy--
 	if !c.broken {
 		p.idle = append(p.idle, c)
 		return
@@ -77,6 +130,17 @@ func (p *pool) give(c *conn) {
 	for _, other := range p.idle {
 		other.suspect = true
 	}
+	if p.busy == 0 {
+		p.endTurns()
+	}
+}
+
+// endTurns has all calls that wait ask again. The caller holds mu.
+func (p *pool) endTurns() {
+	for _, turn := range slices.Concat(p.waiting[:]...) {
+		close(turn)
+	}
+	clear(p.waiting[:])
 }
 
 func (p *pool) closeIdle() {
@@ -108,7 +172,7 @@ func (p *pool) setAddress(address string) {
 func (p *pool) connect(ctx context.Context) (*conn, error) {
 	hosts, err := p.config.hosts()
 	if err != nil {
-		return nil, err
+		return nil, refusal{error: err}
 	}
 	last := p.lastAddress()
 	first := max(0, slices.IndexFunc(hosts, func(h *pgconn.Config) bool { return addressOf(h) == last }))
@@ -147,7 +211,7 @@ func (p *pool) connect(ctx context.Context) (*conn, error) {
 		return readOnly, nil
 	}
 	if len(lasting) > 0 {
-		return nil, lasting[0]
+		return nil, refusal{error: lasting[0]}
 	}
 	return nil, errors.Join(passing...)
 }

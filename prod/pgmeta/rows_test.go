@@ -221,7 +221,7 @@ func wrongScans(t *testing.T, writers []client) (wrong int) {
 // testPlans counts the blocks that calls read in large tables, by plans that were made for empty ones.
 func testPlans(t *testing.T, s *pgtest.Server, config Config) {
 	c := open(t, config)
-	conn, err := c.db.pool.take(t.Context())
+	conn, err := c.db.pool.take(t.Context(), ordinary)
 	must(t, err)
 	blocks := func(call string) int {
 		call = strings.Replace(call, "(", fmt.Sprintf("(%d, 0, ", c.db.run.Load().token), 1)

@@ -57,7 +57,7 @@ func (d *Database) expand(sql string) string {
 
 // prepare makes the first connection. It writes nothing until all checks have passed.
 func (d *Database) prepare(ctx context.Context) error {
-	c, err := d.pool.take(ctx)
+	c, err := d.pool.take(ctx, ordinary)
 	if err != nil {
 		return err
 	}
@@ -126,9 +126,13 @@ func (d *Database) checkSchema(c *conn) error {
 		return fmt.Errorf("the schema was renamed, and its functions still use the old name: rename it to %q again", rows[0][1])
 	}
 	rows, err = c.script(d.expand(`SELECT p, t FROM unnest({tables}) t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) p
-		WHERE NOT has_table_privilege('{nova}.' || t, p)`))
-	if len(rows) > 0 {
+		WHERE NOT has_table_privilege('{nova}.' || t, p) ORDER BY p <> 'SELECT'`))
+	if err != nil {
+		return err
+	}
+	if len(rows) > 0 && (rows[0][0] == "SELECT" || !d.config.AllowReader) {
 		return fmt.Errorf("permission denied for %s on table %s: %s", rows[0][0], rows[0][1], grantRights)
 	}
-	return err
+	d.onlyReads.Store(len(rows) > 0)
+	return nil
 }

@@ -78,7 +78,7 @@ func (s *session) renew(l lane) (renewed bool, err error) {
 	timeout := min(s.ttl/3, callTimeout)
 	ctx, cancel := context.WithTimeout(s.life, timeout)
 	defer cancel()
-	rows, err := s.db.call(ctx, l, request{function: "renew", args: [][]byte{bigint(s.lease)}, timeout: timeout})
+	rows, err := s.db.call(ctx, l, request{function: "renew", args: [][]byte{bigint(s.lease)}, timeout: timeout, priority: urgent})
 	return err == nil && rows[0].number(1) > 0, err
 }
 

@@ -21,8 +21,8 @@ const (
 	pinsAtOnce = 16
 	// leastLinger is how long a reader may pause between two pages, however short the history.
 	leastLinger = time.Minute
-	// blockedFor is the number of transactions whose dead rows begin to slow requests down.
-	blockedFor = 30_000
+	// slowestCompaction is the longest time between two compactions.
+	slowestCompaction = 30 * time.Second
 )
 
 // repeat does a job until the database is closed.
@@ -64,22 +64,20 @@ func (d *Database) compact() (more bool, err error) {
 	return rows[0].number(1) == compactRows, nil
 }
 
-// watchVacuum names what keeps dead rows in the tables, since only an operator can end it.
-func (d *Database) watchVacuum() {
-	for wait.Sleep(d.life, time.Minute) == nil {
-		if who, err := d.vacuumBlocker(blockedFor); err == nil && who != "" {
-			d.config.Log.Warn("an old transaction holds up PostgreSQL's vacuum, and requests get slower until it ends: "+
-				"end it, and give Nova an instance of its own", "held_by", who)
+// paced lets a compaction run only while it has work: readers' revisions to pin, rows that are left to delete,
+// or a tenth of the history to record. Each one steps over all dead rows that an old snapshot keeps.
+func (d *Database) paced(compact func() (more bool, err error)) func() (more bool, err error) {
+	var due time.Time
+	return func() (more bool, err error) {
+		if time.Now().Before(due) && d.read.isEmpty() {
+			return false, nil
 		}
+		due = time.Now()
+		if more, err = compact(); err == nil && !more {
+			due = due.Add(min(d.config.History/10, slowestCompaction))
+		}
+		return more, err
 	}
-}
-
-func (d *Database) vacuumBlocker(transactions int64) (string, error) {
-	rows, err := d.call(d.life, d.upkeep, request{function: "vacuum_blocker", args: [][]byte{bigint(transactions)}})
-	if err != nil {
-		return "", err
-	}
-	return rows[0][1], nil
 }
 
 // readRevisions has the oldest revisions that were read since the last compaction. Each needs its own
@@ -98,6 +96,12 @@ func (r *readRevisions) note(revs ...int64) {
 		}
 	}
 	r.revs = r.revs[:min(len(r.revs), pinsAtOnce)]
+}
+
+func (r *readRevisions) isEmpty() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.revs) == 0
 }
 
 func (r *readRevisions) take() (revs []int64) {

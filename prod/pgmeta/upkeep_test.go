@@ -42,7 +42,7 @@ func testLockedTable(t *testing.T, s *pgtest.Server, config Config) {
 	c := openIdle(t, config)
 	equal(t, "functions without a timeout, which only the others call", s.SQL(`SELECT string_agg(proname, ' ' ORDER BY proname)
 		FROM pg_proc WHERE pronamespace = 'locked'::regnamespace AND coalesce(proconfig::text, '') !~ 'lock_timeout'`), "revision weight")
-	maintenance, err := c.db.pool.take(t.Context())
+	maintenance, err := c.db.pool.take(t.Context(), ordinary)
 	must(t, err)
 	_, err = maintenance.script("BEGIN; LOCK locked.kv")
 	must(t, err)

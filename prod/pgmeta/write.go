@@ -125,7 +125,7 @@ func (d *Database) commit(batch []*txn) {
 	if len(batch) == 0 {
 		return
 	}
-	rows, err := d.send(false, func(run uint64) (request, bool) {
+	rows, err := d.send(false, ordinary, func(run uint64) (request, bool) {
 		batch = admitted(batch, run)
 		return writeRequest(batch), len(batch) > 0
 	})

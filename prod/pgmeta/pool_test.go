@@ -1,0 +1,296 @@
+package pgmeta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+	"pgregory.net/rapid"
+
+	"nova/internal/testkit/steptest"
+	"nova/internal/wait"
+)
+
+const loginTakes = 10 * time.Millisecond
+
+// Conditions of a simulatedServer. Any other is the code with which it refuses a login.
+const works, isDown, hangs = "", "down", "hangs"
+
+// simulatedServer gives a pool connections in simulated time.
+type simulatedServer struct {
+	*Database
+	mu        sync.Mutex
+	condition string
+	limit     int
+	open      map[*conn]time.Time // since when
+
+	logins    []time.Time
+	refusedAt time.Time   // since when every login has been refused; or zero
+	retries   []time.Time // the logins that have begun since
+}
+
+func newSimulatedServer(ctx context.Context) *simulatedServer {
+	s := &simulatedServer{Database: &Database{config: Config{Log: quiet}, life: ctx}, limit: 100, open: map[*conn]time.Time{}}
+	s.pool.config, s.pool.life, s.pool.login = &s.config, ctx, s.login
+	return s
+}
+
+func (s *simulatedServer) set(condition string, limit int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.condition, s.limit = condition, limit
+}
+
+func (s *simulatedServer) login(ctx context.Context) (*conn, error) {
+	s.mu.Lock()
+	condition, takes := s.condition, loginTakes
+	s.logins = append(s.logins, time.Now())
+	if !s.refusedAt.IsZero() && time.Now().After(s.refusedAt) {
+		s.retries = append(s.retries, time.Now())
+	}
+	s.mu.Unlock()
+	if condition == hangs {
+		takes = connectTimeout
+	}
+	_ = wait.Sleep(ctx, takes) // The pool notices its own end.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if condition == works && len(s.open) >= s.limit {
+		condition = codeTooMany
+	}
+	if condition != works && condition != isDown && condition != hangs {
+		if s.refusedAt.IsZero() {
+			s.refusedAt = time.Now()
+		}
+		return nil, refusal{error: s.config.explainLogin(&pgconn.PgError{Code: condition, Message: "refused"})}
+	}
+	s.refusedAt, s.retries = time.Time{}, nil
+	if condition != works {
+		return nil, ErrUnavailable
+	}
+	return s.accept(), nil
+}
+
+// accept returns a connection that answers every query with nothing.
+func (s *simulatedServer) accept() *conn {
+	client, server := net.Pipe()
+	forget := context.AfterFunc(s.life, func() { _ = client.Close() })
+	go func() {
+		backend := pgproto3.NewBackend(server, server)
+		for message, err := backend.Receive(); err == nil; message, err = backend.Receive() {
+			if _, isLast := message.(*pgproto3.Sync); isLast {
+				backend.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+				_ = backend.Flush() // The next Receive fails too.
+			}
+		}
+	}()
+	c := &conn{socket: client, frontend: pgproto3.NewFrontend(client, client), used: time.Now()}
+	c.forget = func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.open, c)
+		return forget()
+	}
+	s.open[c] = time.Now()
+	return c
+}
+
+// oldest returns when the oldest open connection was made, or now.
+func (s *simulatedServer) oldest() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	oldest := time.Now()
+	for _, made := range s.open {
+		if made.Before(oldest) {
+			oldest = made
+		}
+	}
+	return oldest
+}
+
+// Calls come while the server refuses logins, has few connections to give, is down or hangs, and connections break.
+func TestSeedsOfLogins(t *testing.T) {
+	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
+		s := newSimulatedServer(c.Context())
+		held := map[*conn]bool{}
+		call := func() {
+			rank, takes := steptest.Pick(c, "priority", ordinary, urgent), steptest.Pick(c, "takes", time.Millisecond, 50*time.Millisecond, callTimeout)
+			end := steptest.Pick(c, "end", "", "", "", "", "", "breaks", "times out")
+			c.Go(func() {
+				began := time.Now()
+				got, err := s.pool.take(c.Context(), rank)
+				if isRefusal(err) && s.oldest().Before(began) {
+					c.Errorf("a call fails although a connection works: %v", err)
+				}
+				if err != nil {
+					return
+				}
+				c.Locked(func() {
+					if held[got] || got.broken {
+						c.Errorf("a call gets a connection that is in use or broken")
+					}
+					held[got] = true
+				})
+				time.Sleep(takes)
+				c.Locked(func() { delete(held, got) })
+				got.used, got.broken, got.silent = time.Now(), end != "", end == "times out"
+				s.pool.give(got)
+			})
+		}
+		c.Step("call", 8, call)
+		c.Pauses(6, time.Millisecond, 20*time.Millisecond, time.Second, 10*time.Second, time.Minute)
+		c.Step("server", 2, func() {
+			s.set(steptest.Pick(c, "condition", works, codePassword, works, codePassword, isDown, hangs), steptest.Pick(c, "limit", 100, 3, 1, 0))
+		})
+		c.Run(func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			for i := 1; i < len(s.retries); i++ {
+				if pause := s.retries[i].Sub(s.retries[i-1]); pause < firstPause || pause > longestPause*12/10 {
+					c.Errorf("refused logins must be spaced, and are %v apart", pause)
+				}
+			}
+		})
+		s.set(works, 100)
+		time.Sleep(connectTimeout + longestPause*12/10)
+		if _, refused := s.pool.refusal(); refused != nil || s.pool.busy != 0 || len(s.pool.idle) != len(s.open) {
+			c.Fatalf("at rest %d of %d connections are idle, %d are busy, and logins fail with %v", len(s.pool.idle), len(s.open), s.pool.busy, refused)
+		}
+	}))
+}
+
+func (s *simulatedServer) take(t *testing.T) *conn {
+	c, err := s.pool.take(t.Context(), ordinary)
+	must(t, err)
+	return c
+}
+
+func TestARefusedPasswordIsReportedAndRetriedWithBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimulatedServer(t.Context())
+		s.set(codePassword, 100)
+		var served sync.WaitGroup
+		for range 16 { // all lanes, and the renewals of four sessions
+			served.Go(func() {
+				c, err := s.pool.take(t.Context(), ordinary)
+				for ; err != nil; c, err = s.pool.take(t.Context(), ordinary) {
+					time.Sleep(reconnectPause)
+				}
+				s.pool.give(c)
+			})
+		}
+		time.Sleep(refusedFor / 2)
+		equal(t, "the problem after a short refusal", s.StartProblem(), nil)
+		time.Sleep(30*time.Second - refusedFor/2)
+		synctest.Wait()
+		equal(t, fmt.Sprint(len(s.logins), " logins in 30 seconds are at most 30"), len(s.logins) <= 30, true)
+		equal(t, "the problem is the refusal", isRefusal(s.StartProblem()), true)
+
+		s.set(works, 100)
+		mended := time.Now()
+		served.Wait()
+		equal(t, fmt.Sprint("all are served after ", time.Since(mended), ", within four seconds"), time.Since(mended) < 4*time.Second, true)
+		equal(t, "the problem after its remedy", s.StartProblem(), nil)
+	})
+}
+
+func TestRenewalsGetTheFirstFreeConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimulatedServer(t.Context())
+		s.set(works, 1)
+		only := s.take(t)
+		var order []int
+		for i, rank := range []priority{ordinary, ordinary, urgent, ordinary} {
+			go func() {
+				if c, err := s.pool.take(t.Context(), rank); err == nil {
+					order = append(order, i)
+					s.pool.give(c)
+				}
+			}()
+			time.Sleep(time.Second)
+		}
+		s.pool.give(only)
+		synctest.Wait()
+		equal(t, "the order", fmt.Sprint(order), "[2 0 1 3]")
+	})
+}
+
+func TestALoginThatHangsDelaysNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimulatedServer(t.Context())
+		s.set(hangs, 100)
+		go func() { _, _ = s.pool.take(t.Context(), ordinary) }()
+		synctest.Wait()
+		s.set(works, 100)
+		began := time.Now()
+		s.take(t)
+		equal(t, "the time of a second login", time.Since(began), loginTakes)
+	})
+}
+
+func TestConnectionsThatCannotBeReplacedAreKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimulatedServer(t.Context())
+		three := []*conn{s.take(t), s.take(t), s.take(t)}
+		s.set(codePassword, 100)
+		s.checkStart()
+		three[2].broken, three[2].silent = true, true
+		for _, c := range three {
+			s.pool.give(c)
+		}
+		time.Sleep(10 * idleFor)
+		equal(t, "both that work are kept", slices.Equal([]*conn{s.take(t), s.take(t)}, three[:2]), true)
+	})
+}
+
+func TestOnlyARefusalIsBackedOff(t *testing.T) {
+	for code, want := range map[string]bool{codeTooMany: true, codeProtocol: true, "XX000": true, "57P03": false, "57P01": false} {
+		err := new(Config).explainLogin(&pgconn.PgError{Code: code})
+		equal(t, code+" is a refusal", isRefusal(err), want)
+		equal(t, code+" is worth waiting for", errors.Is(err, ErrUnavailable), true)
+	}
+}
+
+func TestCompactionsFollowTheirWork(t *testing.T) {
+	for _, c := range []struct {
+		name               string
+		history            time.Duration
+		reads, more, fails bool
+		want               int // in five minutes
+	}{
+		{name: "the default history", history: DefaultHistory, want: 10},
+		{name: "a long one", history: time.Hour, want: 10},
+		{name: "a short one", history: 50 * time.Second, want: 60},
+		{name: "a reader", history: DefaultHistory, reads: true, want: 300},
+		{name: "a backlog", history: DefaultHistory, more: true, want: 300},
+		{name: "a failure", history: DefaultHistory, fails: true, want: 300},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d, calls := &Database{config: Config{History: c.history}}, 0
+			job := d.paced(func() (bool, error) {
+				calls++
+				d.read.take()
+				if c.fails {
+					return false, ErrUnavailable
+				}
+				return c.more, nil
+			})
+			for range 300 {
+				time.Sleep(upkeepEvery)
+				if c.reads {
+					d.read.note(7)
+				}
+				_, _ = job()
+			}
+			equal(t, "compactions with "+c.name, calls, c.want)
+		})
+	}
+}

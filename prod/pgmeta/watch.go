@@ -1,0 +1,91 @@
+package pgmeta
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"nova/internal/wait"
+)
+
+const (
+	// startCheckMinutes is the time between two checks of whether a new process could use the database.
+	startCheckMinutes = 10
+	// refusedFor is how long logins are refused before that is a problem. A burst of other clients ends sooner.
+	refusedFor = 10 * time.Second
+	// blockedFor is the number of transactions whose dead rows begin to slow requests down.
+	blockedFor = 5000
+)
+
+// watch looks for what no request shows, until the database is closed.
+func (d *Database) watch() {
+	for minute := 1; wait.Sleep(d.life, time.Minute) == nil; minute++ {
+		d.checkVacuum()
+		if minute%startCheckMinutes == 0 || d.unfit.Load() != nil {
+			d.checkStart()
+		}
+	}
+}
+
+// checkStart repeats the checks of Open on a new connection. The open ones have the password, the
+// certificates and the role's settings of their own time, and may last for months.
+func (d *Database) checkStart() {
+	if _, refused := d.pool.refusal(); refused != nil {
+		return
+	}
+	c, err := d.pool.add(d.life)
+	if err != nil { // The pool follows a refusal, and every request reports an outage.
+		return
+	}
+	defer d.pool.give(c)
+	if err = d.checkServer(c); err == nil {
+		err = d.checkSchema(c)
+	}
+	switch {
+	case err == nil:
+		d.unfit.Store(nil)
+	case errors.Is(err, ErrUnavailable), codeOf(err) == codeLockTimedOut: // The last result stays.
+	case d.unfit.Swap(new(explain(err))) == nil:
+		d.config.Log.Error("the next start would refuse PostgreSQL", "err", explain(err))
+	}
+}
+
+// StartProblem says why a new process could not use the database, or returns nil. It sends nothing.
+func (d *Database) StartProblem() error {
+	if since, refused := d.pool.refusal(); refused != nil && time.Since(since) >= refusedFor {
+		return fmt.Errorf("PostgreSQL refuses new connections, so the next start would fail: %w. "+
+			"Files are read again within seconds, and variables need a restart", refused)
+	}
+	if unfit := d.unfit.Load(); unfit != nil {
+		return fmt.Errorf("the next start would refuse PostgreSQL: %w", *unfit)
+	}
+	return nil
+}
+
+// checkVacuum finds what keeps dead rows in the tables, since only an operator can end it.
+func (d *Database) checkVacuum() {
+	who, err := d.vacuumBlocker(blockedFor)
+	if err != nil {
+		return
+	}
+	if before := cmp.Or(d.blocker.Swap(&who), new("")); who != "" && who != *before {
+		d.config.Log.Warn("an old transaction holds up PostgreSQL's vacuum, and requests get slower until it ends", "held_by", who)
+	}
+}
+
+func (d *Database) vacuumBlocker(transactions int64) (string, error) {
+	rows, err := d.call(d.life, d.upkeep, request{function: "vacuum_blocker", args: [][]byte{bigint(transactions)}})
+	if err != nil {
+		return "", err
+	}
+	return rows[0][1], nil
+}
+
+// VacuumNote names what held back vacuum within the last minute, or returns "". It sends nothing.
+func (d *Database) VacuumNote() string {
+	if who := d.blocker.Load(); who != nil && *who != "" {
+		return *who + " holds back vacuum, so requests get slower until it ends"
+	}
+	return ""
+}
