@@ -36,6 +36,8 @@ type container struct {
 		Name          string
 		ContainerPort int
 	}
+	Env                                         []struct{ Name, Value string }
+	VolumeMounts                                []struct{ Name, MountPath, SubPath string }
 	StartupProbe, LivenessProbe, ReadinessProbe httpProbe
 }
 

@@ -53,3 +53,20 @@ func TestPostgresShippedFilesRun(t *testing.T) {
 		}
 	}
 }
+
+// Kubernetes updates only a secret that is mounted whole, and would start no pod if a key that is named were absent.
+func TestTheManifestReadsARotatedPassword(t *testing.T) {
+	pod, folder := containerOf(t, "serve-postgres"), ""
+	for _, variable := range pod.Env {
+		if variable.Name == "PGPASSFILE" {
+			folder = filepath.Dir(variable.Value)
+		}
+	}
+	for _, mount := range pod.VolumeMounts {
+		volume := "{name: " + mount.Name + ", secret: {secretName: nova-postgres}}"
+		if mount.MountPath == folder && mount.SubPath == "" && strings.Contains(deployFile(t, "kubernetes/serve-postgres.yaml"), volume) {
+			return
+		}
+	}
+	t.Errorf("the secret is not mounted whole at %q: %+v", folder, pod.VolumeMounts)
+}

@@ -19,6 +19,7 @@ spec:
           args: [serve, --restore, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/tmp]
           env:
             - {name: NOVA_POSTGRES, valueFrom: {secretKeyRef: {name: nova-postgres, key: url}}}
+            - {name: PGPASSFILE, value: /etc/nova-postgres/pgpass} # Read for each connection, unless the URL has a password.
             - {name: NOVA_BUCKET, value: my-streams}
             - {name: NOVA_LOG_FORMAT, value: json}
           envFrom:
@@ -34,9 +35,11 @@ spec:
           lifecycle: {preStop: {sleep: {seconds: 5}}} # until the Service has stopped sending clients
           volumeMounts:
             - {name: tokens, mountPath: /etc/nova, readOnly: true}
+            - {name: postgres, mountPath: /etc/nova-postgres, readOnly: true} # With subPath, a new password would not arrive.
             - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: tokens, secret: {secretName: nova-tokens}}
+        - {name: postgres, secret: {secretName: nova-postgres}}
         - {name: tmp, emptyDir: {}}
 ---
 apiVersion: v1
@@ -78,12 +81,15 @@ spec:
               args: [verify, --report, --rate-mib=32, --progress=10m]
               env:
                 - {name: NOVA_POSTGRES, valueFrom: {secretKeyRef: {name: nova-postgres, key: url}}}
+                - {name: PGPASSFILE, value: /etc/nova-postgres/pgpass}
                 - {name: NOVA_BUCKET, value: my-streams}
               envFrom:
                 - secretRef: {name: nova-credentials, optional: true}
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
               resources: {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 512Mi}}
               volumeMounts:
+                - {name: postgres, mountPath: /etc/nova-postgres, readOnly: true}
                 - {name: tmp, mountPath: /tmp}
           volumes:
+            - {name: postgres, secret: {secretName: nova-postgres}}
             - {name: tmp, emptyDir: {}}
