@@ -98,6 +98,14 @@ groups:
         annotations:
           summary: "etcd is not being compacted: its history will fill it"
           runbook: docs/alerts/NovaEtcdNotCompacted.md
+      # A pg_dump holds back vacuum too, and mostly ends within the hour. A restarted server needs a minute to notice.
+      - alert: NovaVacuumBlocked
+        expr: max(max_over_time(nova_postgres_vacuum_blocked[3m])) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "An old transaction or a slot holds back PostgreSQL's vacuum: requests get slower"
+          runbook: docs/alerts/NovaVacuumBlocked.md
       - alert: NovaBackupStale
         expr: min(nova_backup_age_seconds) > 12 * max(nova_backup_interval_seconds)
         for: 5m
@@ -117,14 +125,14 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "A bucket's settings would delete records, or prevent deletes"
+          summary: "A bucket would delete records, prevent deletes, or fail the next start"
           runbook: docs/alerts/NovaBucketUnsafe.md
       - alert: NovaCredentials
         expr: nova_credential_problems > 0 or nova_unusable_files > 0
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "A certificate, a tokens file or the credentials for S3 need attention"
+          summary: "A certificate, a file, the credentials for S3 or the login to PostgreSQL need attention"
           runbook: docs/alerts/NovaCredentials.md
       - alert: NovaClientsWait
         expr: rate(nova_wait_refusals_total[5m]) > 0 or rate(nova_wait_seconds_total[5m]) > rate(nova_waits_total[5m])

@@ -131,6 +131,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: "etcd is not being compacted: its history will fill it", runbook: docs/alerts/NovaEtcdNotCompacted.md}
+  # A dump takes 40 minutes. Later a session is forgotten for 80, during which the server restarts.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_postgres_vacuum_blocked{instance="a"}', values: '1x39 0x19 1x29 0 1x48 0x10'}
+    alert_rule_test:
+      - {eval_time: 39m, alertname: NovaVacuumBlocked}
+      - {eval_time: 115m, alertname: NovaVacuumBlocked}
+      - eval_time: 125m
+        alertname: NovaVacuumBlocked
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "An old transaction or a slot holds back PostgreSQL's vacuum: requests get slower", runbook: docs/alerts/NovaVacuumBlocked.md}
+      - {eval_time: 145m, alertname: NovaVacuumBlocked}
   # One star goes without a bucket for ten minutes, and another for two.
   - interval: 1m
     input_series:
@@ -185,7 +198,7 @@ tests:
         alertname: NovaBucketUnsafe
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: "A bucket's settings would delete records, or prevent deletes", runbook: docs/alerts/NovaBucketUnsafe.md}
+            exp_annotations: {summary: "A bucket would delete records, prevent deletes, or fail the next start", runbook: docs/alerts/NovaBucketUnsafe.md}
       - {eval_time: 9m, alertname: NovaBucketUnsafe}
   # A certificate nears its expiry, and is replaced.
   - interval: 1m
@@ -197,7 +210,7 @@ tests:
         alertname: NovaCredentials
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
-            exp_annotations: {summary: "A certificate, a tokens file or the credentials for S3 need attention", runbook: docs/alerts/NovaCredentials.md}
+            exp_annotations: {summary: "A certificate, a file, the credentials for S3 or the login to PostgreSQL need attention", runbook: docs/alerts/NovaCredentials.md}
       - {eval_time: 9m, alertname: NovaCredentials}
   # Sessions are refused, uploads wait for two seconds each, and reads only briefly.
   - interval: 1m
