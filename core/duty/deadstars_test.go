@@ -15,6 +15,7 @@ func deferredWorld(t *testing.T) (l *lab, marker string) {
 	return l, l.markSettle(l.Now + l.Dials.LiveHeadProbe)
 }
 
+// Spec ST19.
 func TestADeadStarIsSettledBeforeItsMarkerIsDue(t *testing.T) {
 	for name, state := range map[string]format.ChainState{"open": format.ChainOpen, "cut": format.ChainCut} {
 		t.Run(name, func(t *testing.T) {
