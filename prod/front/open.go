@@ -33,6 +33,9 @@ func (h *handler) newRequest(r *http.Request, purpose Purpose, anyOf ...s2.Op) (
 	if err != nil {
 		return q, err
 	}
+	if err := h.checkGeneration(r); err != nil {
+		return q, err
+	}
 	q.At, q.Purpose, q.OnlyTail = at, purpose, anyOf[0] == s2.OpCheckTail
 	q.rights = rights
 	if id := rights.Tenant; h.Tenants.LimitsCreates(id) {

@@ -8,6 +8,7 @@
 //	stream.go   appends to an open stream, and reads it; tail.go finds its tail
 //	pressure.go the same while etcd is full, or nearly, or the star is overloaded
 //	life.go     lists, configures and deletes streams; create.go creates them
+//	list_tails.go lists them with their ids and tails
 //	firstuse.go creates a stream at its first append or read
 //	basins.go   the same for basins; basins_deleted.go: appends to one that is being deleted
 //	recovery.go keeps what is being recovered closed to other clients

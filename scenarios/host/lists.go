@@ -62,17 +62,33 @@ func (k listing[T]) walk(u *user, query url.Values) {
 }
 
 func (u *user) listStreams(in string) {
-	listing[s2.StreamInfo]{
+	tails := u.oneIn(2) && (u.may("read", target{basin: in}) || u.may("check-tail", target{basin: in}))
+	listing[s2.StreamTail]{
 		path: "/streams", basin: in, rows: keys.Name(in, u.autoPrefix()), bounds: []string{"s", "s/", "s/a", "/", "s1"},
-		name:    func(s s2.StreamInfo) string { return s.Name },
+		name:    func(s s2.StreamTail) string { return s.Name },
 		visible: func(name string) bool { return u.may("list-streams", target{basin: in, name: u.autoPrefix() + name}) },
-		fits: func(s s2.StreamInfo, v version) bool {
+		fits: func(s s2.StreamTail, v version) bool {
+			hasTail, lacksTail := u.r.told.hadTail(v.streamID(), s), s.ID == "" && s.MinTail == nil
+			if (tails && !hasTail) || (!tails && !lacksTail) {
+				return false
+			}
 			return slices.ContainsFunc(u.r.told.versions(keys.Stream(v.streamID())), func(v version) bool {
 				d, err := format.DecodeStream(v.val)
-				return err == nil && u.describes(s, d)
+				return err == nil && u.describes(s.StreamInfo, d)
 			})
 		},
-	}.walk(u, url.Values{})
+	}.walk(u, url.Values{"tails": {strconv.FormatBool(tails)}})
+}
+
+// hadTail reports whether an entry of a list with tails has a stream's id, and only records that are in slots.
+func (l *ledger) hadTail(stream uint64, s s2.StreamTail) bool {
+	end := l.stream(stream).absorbedEnd()
+	for first, places := range l.stream(stream).places { // The ledger does not see the absorbs of a second metastore.
+		for _, p := range places {
+			end = max(end, first+uint64(len(p.batch.Records)))
+		}
+	}
+	return s.ID == strconv.FormatUint(stream, 10) && (s.MinTail == nil || *s.MinTail <= end)
 }
 
 func (c credential) describes(s s2.StreamInfo, d format.Stream) bool {

@@ -1,6 +1,9 @@
 package access
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -39,6 +42,16 @@ func (l Listing[T]) Page(r Rights, ask s2.List) (page []T, more bool, err error)
 		}
 	}
 	return page, false, nil
+}
+
+// Scope returns a short text that is equal for lists that may show the same names.
+func (l Listing[T]) Scope(r Rights, prefix string) string {
+	text := fmt.Appendf(nil, "%q %q", l.Basin, r.AutoPrefix)
+	for _, set := range l.visible(r, Set{Name: prefix, IsPrefix: true}) {
+		text = fmt.Appendf(text, " %q %t", set.Name, set.IsPrefix)
+	}
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:6])
 }
 
 // visible returns the parts of a set that the rights may list, in order.

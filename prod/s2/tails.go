@@ -1,0 +1,40 @@
+package s2
+
+import "net/url"
+
+// TailList answers a list of streams with tails=true, which is Nova's own.
+type TailList struct {
+	Streams Page[StreamTail] `json:"streams"`
+	HasMore bool             `json:"has_more"`
+	ListOrigin
+}
+
+// ListOrigin says what the ids and tails of a TailList are valid for.
+type ListOrigin struct {
+	Cluster string `json:"cluster"` // its id
+	// Generation changes with each restore. That of a copy gives ids and sequence numbers out again.
+	Generation uint32 `json:"generation"`
+	// Scope is equal for lists that cover the same names. It depends on the basin, the prefix and the token.
+	Scope string `json:"scope"`
+}
+
+// GenerationHeader is Nova's own. An append, a read or a tail that has it is refused in any other generation.
+const GenerationHeader = "Nova-Generation"
+
+// StreamTail is a stream in a TailList.
+type StreamTail struct {
+	StreamInfo
+	ID string `json:"id"` // as in the header Nova-Stream-Id
+	// MinTail is a lower bound of the tail. Every record below it is durable, and every acknowledged record
+	// eventually comes below it. It is nil if the stream is unused, or has just been deleted.
+	MinTail *uint64 `json:"min_tail,omitempty"`
+	// LastTimestamp is that of the record before MinTail, even if the record has been trimmed.
+	LastTimestamp uint64 `json:"last_timestamp,omitempty"`
+}
+
+// ParseTails reports whether the query of a list of streams asks for a TailList.
+func ParseTails(query url.Values) (bool, error) {
+	q := queryReader{query: query}
+	wanted := q.truth("tails")
+	return wanted, q.err
+}
