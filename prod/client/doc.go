@@ -12,6 +12,8 @@
 //
 //	for r, err := range s.Read(ctx, client.From(0), client.Follow()) { … }
 //
+// Client.Work processes the new records of many streams, and keeps its positions in a file.
+//
 // An append whose answer was lost may be in the stream. With an expected sequence number it can
 // be sent again: it is never in twice. Without one the error is ErrUndecided.
 package client

@@ -1,0 +1,130 @@
+package positions
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func must[T any](t *testing.T) func(T, error) T {
+	return func(v T, err error) T {
+		t.Helper()
+		check(t, err)
+		return v
+	}
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// saved returns an open file whose snapshot has some positions.
+func saved(t *testing.T, streams int) *File {
+	f := must[*File](t)(Open(filepath.Join(t.TempDir(), "positions")))
+	f.Cluster = "c"
+	for i := range streams {
+		f.Put(Position{ID: fmt.Sprint(i), Stream: fmt.Sprint("u/\n", i), Next: 1})
+	}
+	check(t, f.Save())
+	return f
+}
+
+func (f *File) content(t *testing.T) []byte { return must[[]byte](t)(os.ReadFile(f.path)) }
+
+// reopen opens another file with some content.
+func reopen(t *testing.T, path string, content []byte) (*File, error) {
+	check(t, os.WriteFile(path, content, 0o600))
+	return Open(path)
+}
+
+func TestASaveWritesWhatHasChanged(t *testing.T) {
+	const streams, perSave = 5000, 250
+	f := saved(t, streams)
+	snapshot, written := len(f.content(t)), 0
+	for save := range 2 * streams / perSave {
+		before := f.content(t)
+		for i := range perSave {
+			f.Put(Position{ID: fmt.Sprint(i), Stream: "changed", Next: uint64(2 + save)})
+		}
+		check(t, f.Save())
+		after := f.content(t)
+		if written += len(bytes.TrimPrefix(after, before)); len(after) > 5*snapshot/2 {
+			t.Fatalf("the file has grown from %d to %d bytes", snapshot, len(after))
+		}
+	}
+	if written > 4*snapshot {
+		t.Errorf("changing each position twice has written %d bytes, and a snapshot has %d", written, snapshot)
+	}
+	check(t, f.Close())
+}
+
+func TestATornSaveOnlyRepeatsRecords(t *testing.T) {
+	f, path := saved(t, 2), filepath.Join(t.TempDir(), "torn")
+	before, old := f.content(t), maps.Clone(f.all)
+	f.Put(Position{ID: "0", Stream: strings.Repeat("\x01", 512), Next: 7})
+	f.Remove("1")
+	check(t, f.Save())
+	after := f.content(t)
+	for end := len(before); end <= len(after); end += min(97, max(1, len(after)-end)) {
+		zeroed := bytes.Clone(after)
+		clear(zeroed[end:min(end+5, len(after))])
+		for _, content := range [][]byte{after[:end], zeroed} {
+			torn := must[*File](t)(reopen(t, path, content))
+			for id := range old {
+				if got := torn.all[id]; got != f.all[id] && (got != old[id] || end == len(after)) {
+					t.Fatalf("torn at %d of %d, the position is %+v", end, len(after), got)
+				}
+			}
+			torn.Put(Position{ID: "2", Stream: "later"})
+			check(t, torn.Save())
+			check(t, torn.lock.Close()) // It crashes again.
+			again := must[*File](t)(Open(path))
+			if !maps.Equal(again.all, torn.all) || again.Cluster != "c" {
+				t.Fatalf("after a further save, the positions of %q are %v, want %v", again.Cluster, again.all, torn.all)
+			}
+			check(t, again.lock.Close())
+		}
+	}
+	check(t, f.Close())
+}
+
+func TestAnyDamageToAClosedFileIsRefused(t *testing.T) {
+	f, path := saved(t, 2), filepath.Join(t.TempDir(), "damaged")
+	f.Put(Position{ID: "0", Stream: "u/0", Next: 7})
+	check(t, f.Save())
+	check(t, f.Close())
+	whole := f.content(t)
+	for i := 1; i < len(whole); i++ {
+		flipped := bytes.Clone(whole)
+		flipped[i] ^= 1
+		for _, content := range [][]byte{whole[:i], flipped, append(bytes.Clone(whole), "more\n"...)} {
+			if _, err := reopen(t, path, content); err == nil || !strings.Contains(err.Error(), "name a new file") {
+				t.Fatalf("%q: %v", content, err)
+			}
+		}
+	}
+}
+
+func TestOpenRefuses(t *testing.T) {
+	f, folder := saved(t, 1), t.TempDir()
+	check(t, os.Symlink(f.path, folder+"/link"))
+	check(t, os.Mkdir(folder+"/folder", 0o700))
+	check(t, os.WriteFile(folder+"/later", encode(header{Version: version + 1}), 0o600))
+	for path, remedy := range map[string]string{
+		f.path: "stop it", folder + "/link": "stop it", folder + "/folder": "name a regular file",
+		folder + "/missing/positions": "a folder that exists", folder + "/later": "use that release",
+	} {
+		if _, err := Open(path); err == nil || !strings.Contains(err.Error(), remedy) {
+			t.Errorf("%s: %v, want %q", path, err, remedy)
+		}
+	}
+	check(t, f.Close())
+	check(t, must[*File](t)(Open(f.path)).Close())
+}

@@ -1,0 +1,159 @@
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"nova/core"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/steptest"
+	"nova/prod/daemon"
+	"nova/prod/front"
+	"nova/prod/s3store"
+	"nova/prod/streams"
+	"nova/prod/wiring"
+)
+
+// cluster is two servers with the dials of production, on stores in memory.
+type cluster struct {
+	*steptest.Case
+	meta      *memstores.Stores
+	bucket    *memstores.Directory
+	kills     map[string]func() // of the servers that run
+	lives     int
+	listeners sync.Map // *memstores.Listener by address
+
+	recordsFetched, streamRowsWritten atomic.Int64
+}
+
+var serverNames = []string{"a", "b"}
+
+func newCluster(c *steptest.Case) *cluster {
+	cl := &cluster{Case: c, kills: map[string]func(){}}
+	cl.useStores(map[string]string{})
+	_, err := daemon.Init(c.Context(), cl.config(), daemon.InitOptions{Name: "test"})
+	cl.must(err)
+	cl.startAll()
+	return cl
+}
+
+func (cl *cluster) must(err error) {
+	cl.Helper()
+	if err != nil {
+		cl.Fatal(err)
+	}
+}
+
+// caseTB is as much of a testing.TB as memstores needs.
+type caseTB struct {
+	testing.TB
+	c *steptest.Case
+}
+
+func (t caseTB) Cleanup(f func())                  { t.c.Cleanup(f) }
+func (t caseTB) Errorf(format string, args ...any) { t.c.Errorf(format, args...) }
+
+// useStores takes an empty metastore, and a bucket with some objects.
+func (cl *cluster) useStores(objects map[string]string) {
+	dials := daemon.DefaultDials()
+	dials.Shards = 1
+	cl.meta = memstores.Start(caseTB{c: cl.Case}, dials)
+	cl.meta.AllowDamage() // Its judge does not see the bucket.
+	cl.meta.BeforeMetaRequest(func(op *core.Op) {
+		for _, w := range op.Txn {
+			switch kind, _, _ := strings.Cut(w.Version.Key, "/"); kind {
+			case "writer", "lease", "ref", "stream", "name":
+				cl.streamRowsWritten.Add(1)
+			}
+		}
+	})
+	cl.bucket = &memstores.Directory{Name: "std", Objects: objects, Call: func(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
+		fetches := strings.HasPrefix(name, "std read") || strings.HasPrefix(name, "std open")
+		if fetches && (strings.Contains(name, "/chain/") || strings.Contains(name, "/data/")) {
+			cl.recordsFetched.Add(1)
+		}
+		return steptest.Call(ctx, cl.Case, name, effect)
+	}}
+}
+
+func (cl *cluster) config() daemon.Config {
+	return daemon.Config{
+		Meta: cl.meta.Meta, Dials: cl.meta.Dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
+		S3: s3store.Config{Backend: cl.bucket}, Buckets: [core.Classes][]string{{"std"}, {"std"}},
+	}
+}
+
+func (cl *cluster) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	if listener, ok := cl.listeners.Load(address); ok {
+		if conn, err := listener.(*memstores.Listener).Dial(ctx, nil); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+}
+
+func (cl *cluster) transport() *http.Transport {
+	return &http.Transport{DialContext: cl.dial, DisableCompression: true}
+}
+
+// startAll starts the servers that do not run. Their stars have new names, and so settle nothing of the old ones.
+func (cl *cluster) startAll() {
+	for _, name := range serverNames {
+		if cl.kills[name] == nil {
+			cl.start(name)
+		}
+	}
+}
+
+func (cl *cluster) start(name string) {
+	ctx, cancel := context.WithCancel(cl.Context())
+	on, err := daemon.Open(ctx, cl.config())
+	cl.must(err)
+	cl.lives++
+	id, parts, peers := fmt.Sprint(name, cl.lives), wiring.New(on.Log), front.StarTransport(nil).(*http.Transport)
+	peers.DialContext = cl.dial
+	cl.kills[name] = func() {
+		cancel()
+		parts.Kill()
+		on.Close()
+		peers.CloseIdleConnections()
+	}
+	_, err = parts.Start(ctx, on, wiring.Roles{
+		Stars: []daemon.StarConfig{{ID: id}}, Auditors: []daemon.AuditorConfig{{ID: id}}, API: front.Config{Stars: peers},
+		Declare: func(context.Context, *streams.Service) error { return nil },
+		Listen: func(api *http.ServeMux) (string, error) {
+			listener := memstores.NewListener(nil)
+			server := parts.NewServer(listener, api)
+			go func() { _ = server.Serve(listener) }() // It ends with the process.
+			cl.listeners.Store(name+":80", listener)
+			return "http://" + name, nil
+		},
+	})
+	cl.must(err)
+}
+
+func (cl *cluster) kill(names ...string) {
+	for _, name := range names {
+		if kill := cl.kills[name]; kill != nil {
+			kill()
+			delete(cl.kills, name)
+		}
+	}
+}
+
+// restore loses the servers and the metastore, and restores the cluster from some objects.
+func (cl *cluster) restore(objects map[string]string) {
+	cl.kill(serverNames...)
+	cl.useStores(objects)
+	_, err := daemon.Restore(cl.Context(), cl.config(), daemon.RestoreOptions{})
+	cl.must(err)
+	cl.startAll()
+}

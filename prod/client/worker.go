@@ -1,0 +1,182 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"nova/internal/human"
+	"nova/internal/sizes"
+	"nova/internal/wait"
+	"nova/prod/client/internal/positions"
+	"nova/prod/s2"
+)
+
+// Worker processes the records of all streams of a basin whose names have a prefix; see Client.Work.
+// Its functions are called one at a time, on the goroutine of Work.
+type Worker struct {
+	Basin, Prefix string
+	// Positions names the file that says how far each stream has been delivered. It is created if it is
+	// missing. Beside it are the files NAME.lock and, during a save, NAME.new.
+	Positions string
+	// Follow keeps the worker running. Otherwise it ends at the tails that it has listed, which can lack
+	// the records of the last seconds.
+	Follow bool
+
+	// Handle takes the next records of a stream, including trims and fences. An error ends the work.
+	Handle func(stream s2.StreamTail, records []s2.SequencedRecord) error
+	// Flush, unless nil, makes the results of Handle durable. It is called before positions are saved.
+	// An error ends the work, and the records since the last Flush are delivered again by the next.
+	Flush func() error
+	// Report is told of all that is skipped, repeated or delayed.
+	Report func(Notice)
+}
+
+const (
+	listEvery  = 5 * time.Second
+	saveEvery  = time.Second
+	maxReading = 16 // streams at a time
+)
+
+// Work delivers each record at least once, in the order of its stream. It lists the streams with their tails,
+// reads those that have grown, and saves a position only after Handle and Flush have returned. A stream that
+// cannot be read delays no other.
+//
+// Without Follow, the error is nil if every stream was read up to its listed tail. With Follow, Work returns
+// the error of ctx when that ends. It then outlasts any outage that begins after the first list.
+func (c *Client) Work(ctx context.Context, w Worker) error {
+	if w.Positions == "" || w.Handle == nil || w.Report == nil {
+		return errors.New("a worker needs Positions, Handle and Report")
+	}
+	file, err := positions.Open(w.Positions)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	r := &work{Worker: w, c: c, file: file, behind: map[string]*backlog{}, results: make(chan readResult, maxReading)}
+	err = r.run(ctx)
+	unsaved := cmp.Or(r.save(), file.Close())
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) { // The caller expects that error, and would miss the other.
+		return cmp.Or(unsaved, err)
+	}
+	return cmp.Or(err, unsaved)
+}
+
+// work is one call of Work. Only the requests of reads run on other goroutines.
+type work struct {
+	Worker
+	c    *Client
+	file *positions.File
+
+	listed  bool                // a page of a list has come
+	behind  map[string]*backlog // by the streams' ids
+	queue   []*backlog          // those that wait for their next read
+	reading int
+	results chan readResult
+
+	saved   time.Time
+	unsaved error // why a save has failed; no later one is tried
+}
+
+func (r *work) run(ctx context.Context) error {
+	var drained time.Time // when a worker that does not follow first had nothing to read
+	for {
+		began := time.Now()
+		switch err := r.list(ctx); {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err == nil:
+		case !r.Follow || !r.listed || needsAPerson(err):
+			return err
+		default:
+			r.Report(Notice{Kind: ListFailed, Err: err})
+		}
+		took := time.Since(began)
+		nextList := time.Now().Add(max(listEvery-took, took)) // Long lists take at most half of the time.
+		if err := r.readQueue(ctx, nextList); err != nil {
+			return err
+		}
+		if !r.Follow {
+			drained = cmp.Or(drained, time.Now())
+			if mayPass, err := r.failures(); !mayPass || time.Since(drained) >= r.c.patience {
+				return err
+			}
+		}
+		if err := r.save(); err != nil {
+			return err
+		}
+		if wait.Sleep(ctx, time.Until(nextList)) != nil {
+			return ctx.Err()
+		}
+	}
+}
+
+// readQueue gives each stream of the queue one read in turn, until none is left. A worker that follows stops
+// at a time, and leaves its reads running.
+func (r *work) readQueue(ctx context.Context, until time.Time) error {
+	var due <-chan time.Time
+	if r.Follow {
+		due = time.After(time.Until(until))
+	}
+	for len(r.queue) > 0 || r.reading > 0 {
+		for ; len(r.queue) > 0 && r.reading < sizes.Limit(maxReading, 2); r.queue = r.queue[1:] {
+			b := r.queue[0]
+			p, _ := r.file.Get(b.ID)
+			r.reading++
+			go func() { r.results <- r.c.readBacklog(ctx, r.Basin, b, p) }()
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-due:
+			return nil
+		case result := <-r.results:
+			r.reading--
+			if err := ctx.Err(); err != nil { // The read has failed for no other reason.
+				return err
+			}
+			if err := r.take(result); err != nil {
+				return err
+			}
+		}
+		if time.Since(r.saved) >= saveEvery {
+			if err := r.save(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *work) save() error {
+	if r.unsaved != nil || !r.file.Changed() {
+		return r.unsaved
+	}
+	if r.Flush != nil {
+		r.unsaved = r.Flush()
+	}
+	if r.unsaved == nil {
+		r.unsaved = r.file.Save()
+	}
+	r.saved = time.Now()
+	return r.unsaved
+}
+
+// failures returns the error of the streams that are behind, and whether a later read of one may succeed.
+func (r *work) failures() (mayPass bool, err error) {
+	var first *backlog
+	for _, b := range r.behind {
+		mayPass = mayPass || retryable(b.err)
+		if first == nil || b.Name < first.Name {
+			first = b
+		}
+	}
+	if first == nil {
+		return false, nil
+	}
+	return mayPass, fmt.Errorf("%s could not be read to the end, and the next run tries again; the first is %s: %w",
+		human.Count(len(r.behind), "stream"), human.Quote(first.Name), first.err)
+}

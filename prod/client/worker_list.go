@@ -1,0 +1,135 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"nova/internal/sizes"
+	"nova/prod/client/internal/positions"
+	"nova/prod/s2"
+)
+
+// ErrOtherCluster is wrapped by the error of a worker whose positions are of another cluster than its servers.
+var ErrOtherCluster = errors.New("the positions are of another cluster")
+
+// errNoTails is the error of a server that does not know tails=true.
+var errNoTails = errors.New("the server cannot list tails: a worker needs Nova servers of a release after 0.9")
+
+// needsAPerson reports whether a list would fail again, however long the worker waited.
+func needsAPerson(err error) bool {
+	return errors.Is(err, ErrOtherCluster) || s2.HasCode(err, s2.CodeAuthn) || s2.HasCode(err, s2.CodePermissionDenied) ||
+		s2.HasCode(err, s2.CodeBasinNotFound)
+}
+
+// listTails returns one page. It tries each server, since some may not be upgraded yet.
+func (c *Client) listTails(ctx context.Context, basin string, l s2.List) (page s2.TailList, err error) {
+	query := l.Query()
+	query.Set("tails", "true")
+	for range c.stars {
+		r := &request{method: "GET", path: "/streams", query: query, basin: basin, repeatable: true, want: success{field: "has_more"}}
+		_, err = c.call(ctx, r, nil, &page)
+		ignored := err == nil && page.Cluster == ""
+		if !ignored && !s2.HasCode(err, s2.CodeBadQuery) {
+			return page, err
+		}
+		c.turn.Add(1)
+	}
+	return page, errNoTails
+}
+
+// list queues the streams that have grown, and forgets those that are deleted.
+func (r *work) list(ctx context.Context) error {
+	var origin s2.ListOrigin
+	seen, uniform := map[string]bool{}, true
+	for l, more := (s2.List{Prefix: r.Prefix, Limit: sizes.Limit(s2.MaxPage, 2)}), true; more; {
+		page, err := r.c.listTails(ctx, r.Basin, l)
+		if err != nil {
+			return fmt.Errorf("list the streams of basin %s: %w", r.Basin, err)
+		}
+		if r.file.Cluster != "" && r.file.Cluster != page.Cluster {
+			return fmt.Errorf("%w: %s has those of %s, and the server is of %q. Check its address, "+
+				"or name a new file to have all records delivered again", ErrOtherCluster, r.Positions, r.file.Cluster, page.Cluster)
+		}
+		uniform = uniform && (l.StartAfter == "" || page.ListOrigin == origin)
+		r.file.Cluster, r.listed, origin, more = page.Cluster, true, page.ListOrigin, page.HasMore && len(page.Streams) > 0
+		for _, s := range page.Streams {
+			seen[s.ID], l.StartAfter = true, s.Name
+			r.compare(s, origin)
+		}
+	}
+	if uniform { // A restore or a change of the token between two pages could hide a stream.
+		r.forgetAllBut(seen, origin.Scope)
+	}
+	return nil
+}
+
+// compare queues a listed stream if it has new records, or if its position must be checked.
+func (r *work) compare(s s2.StreamTail, origin s2.ListOrigin) {
+	b := r.behind[s.ID]
+	if b != nil && b.queued {
+		return
+	}
+	p, known := r.file.Get(s.ID)
+	if created := s.CreatedAt.UnixMilli(); !known || p.Created != created {
+		if p.Next > 0 { // A restored copy has given the id out again.
+			r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next})
+		}
+		p = positions.Position{ID: s.ID, Created: created}
+	}
+	p.Stream, p.Scope = s.Name, origin.Scope
+	tail := minTail(s)
+	switch {
+	case p.Next == 0, tail == p.Next && s.LastTimestamp == p.Timestamp:
+		p.Generation = origin.Generation
+	case tail <= p.Next:
+		p.Generation = 0
+	}
+	r.file.Put(p)
+	if tail == p.Next && p.Generation == origin.Generation {
+		delete(r.behind, s.ID)
+		return
+	}
+	if b == nil || b.origin != origin {
+		b = &backlog{origin: origin}
+		r.behind[s.ID] = b
+	}
+	b.StreamTail = s
+	if !time.Now().Before(b.retryAt) {
+		b.queued, r.queue = true, append(r.queue, b)
+	}
+}
+
+func minTail(s s2.StreamTail) uint64 {
+	if s.MinTail == nil {
+		return 0
+	}
+	return *s.MinTail
+}
+
+// forgetAllBut forgets the streams that a complete list lacks. Those of another scope may only be out of sight.
+func (r *work) forgetAllBut(seen map[string]bool, scope string) {
+	for p := range r.file.All() {
+		switch b := r.behind[p.ID]; {
+		case seen[p.ID], b != nil && b.queued: // A read finds out.
+		case p.Scope == scope:
+			r.forget(p)
+		case p.Scope != "":
+			r.Report(Notice{Kind: Unlisted, Stream: p.Stream, ID: p.ID, From: p.Next, To: p.Next})
+			p.Scope = ""
+			r.file.Put(p)
+			delete(r.behind, p.ID)
+		}
+	}
+}
+
+func (r *work) forget(p positions.Position) {
+	unread := Notice{Kind: Deleted, Stream: p.Stream, ID: p.ID, From: p.Next, To: p.Next}
+	if b := r.behind[p.ID]; b != nil {
+		unread.To = max(p.Next, minTail(b.StreamTail))
+	}
+	r.Report(unread)
+	r.file.Remove(p.ID)
+	delete(r.behind, p.ID)
+}

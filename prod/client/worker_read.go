@@ -1,0 +1,160 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"nova/internal/sizes"
+	"nova/prod/client/internal/positions"
+	"nova/prod/s2"
+)
+
+// backlog is a stream whose position is not at its listed tail, or must be checked.
+// Invariant: while it is queued, only take changes it or its position.
+type backlog struct {
+	s2.StreamTail
+	origin s2.ListOrigin
+	queued bool // it is in the queue, or being read
+
+	failures int // of consecutive reads
+	err      error
+	retryAt  time.Time
+}
+
+// isChecked reports whether the stream is known to have the records that were delivered.
+func (b *backlog) isChecked(p positions.Position) bool { return p.Generation == b.origin.Generation }
+
+type readResult struct {
+	of    *backlog
+	batch s2.ReadBatch
+	err   error
+}
+
+// readBacklog reads one batch from a position, or the record before it if the position must be checked. It makes a
+// single attempt, which only the listed stream, cluster and generation answer.
+func (c *Client) readBacklog(ctx context.Context, basin string, b *backlog, p positions.Position) readResult {
+	ask := s2.Read{From: s2.FromSeqNum, Start: p.Next - 1, Count: new(uint64(1))}
+	if b.isChecked(p) {
+		most := sizes.Limit[uint64](s2.MaxBatchRecords, 2) >> (2 * b.failures) // A shorter read may succeed.
+		ask.Start, *ask.Count = p.Next, max(1, min(most, minTail(b.StreamTail)-p.Next))
+	}
+	server := c.turn.Load()
+	_, body, err := c.attempt(ctx, &request{
+		method: "GET", path: c.Stream(basin, b.Name).path() + "/records", query: ask.Query(), basin: basin, want: success{media: s2.Protobuf},
+		fields: []string{
+			"Accept", s2.Protobuf.ContentType(),
+			"If-Match", b.ID, ClusterHeader, b.origin.Cluster, s2.GenerationHeader, fmt.Sprint(b.origin.Generation),
+		},
+	})
+	if err != nil {
+		if retryable(err) {
+			c.turn.CompareAndSwap(server, server+1)
+		}
+		return readResult{of: b, err: err}
+	}
+	batch, err := s2.DecodeReadBatch(body)
+	if err == nil && len(batch.Records) == 0 && batch.Tail == nil {
+		err = errors.New("the answer to a read has neither a record nor the tail")
+	}
+	return readResult{b, batch, err}
+}
+
+// take moves a position by the result of a read, and queues the stream again if it is still behind.
+func (r *work) take(result readResult) error {
+	b, tail := result.of, minTail(result.of.StreamTail)
+	p, _ := r.file.Get(b.ID)
+	b.queued = false
+	refusal, _ := errors.AsType[*s2.Error](result.err)
+	_, beyondTail := errors.AsType[*s2.OutOfRange](result.err)
+	isLost := refusal != nil && refusal.Lost != nil
+	switch {
+	case s2.HasCode(result.err, s2.CodeStreamNotFound):
+		r.forget(p)
+		return nil
+	case !b.isChecked(p) && (result.err == nil || beyondTail || isLost):
+		p = r.check(b, p, result.batch.Records, beyondTail)
+	case isLost && refusal.Lost.First > p.Next: // The records before them are trimmed.
+		p = r.skip(Trimmed, p, min(refusal.Lost.First, tail))
+	case isLost && refusal.Lost.Last >= p.Next:
+		p = r.skip(Lost, p, min(refusal.Lost.Last+1, tail))
+	case result.err != nil:
+		r.backOff(b, result.err)
+		return nil
+	case len(result.batch.Records) == 0:
+		p = r.skip(Trimmed, p, tail)
+	default:
+		var err error
+		if p, err = r.deliver(b, p, result.batch.Records); err != nil {
+			return err
+		}
+	}
+	b.failures, b.err = 0, nil
+	switch {
+	case p.Next < tail:
+		b.queued, r.queue = true, append(r.queue, b)
+	case p.Next == tail:
+		p.Timestamp = b.LastTimestamp // The last record may have been skipped.
+		delete(r.behind, b.ID)
+	default: // The metastore has fallen back, and is yet to absorb the records again. Until then they can be lost.
+		p.Generation = 0
+		delete(r.behind, b.ID)
+	}
+	r.file.Put(p)
+	return nil
+}
+
+// deliver passes on the first consecutive records. Those from the listed tail on wait for a later list: after a
+// loss, other records could get their numbers.
+func (r *work) deliver(b *backlog, p positions.Position, records []s2.SequencedRecord) (positions.Position, error) {
+	tail, first := minTail(b.StreamTail), records[0].SeqNum
+	p = r.skip(Trimmed, p, min(first, tail))
+	n := 0
+	for n < len(records) && records[n].SeqNum == first+uint64(n) && records[n].SeqNum < tail {
+		n++
+	}
+	if n == 0 {
+		return p, nil
+	}
+	p.Next, p.Timestamp = first+uint64(n), records[n-1].Timestamp
+	return p, r.Handle(b.StreamTail, slices.Clip(records[:n]))
+}
+
+func (r *work) skip(why NoticeKind, p positions.Position, to uint64) positions.Position {
+	if to > p.Next {
+		r.Report(Notice{Kind: why, Stream: p.Stream, ID: p.ID, From: p.Next, To: to})
+		p.Next, p.Timestamp = to, 0
+	}
+	return p
+}
+
+// check compares the last delivered record with what the stream has there now. If they differ, nothing says
+// since when, so the stream begins anew.
+func (r *work) check(b *backlog, p positions.Position, found []s2.SequencedRecord, beyondTail bool) positions.Position {
+	exists := len(found) > 0 && found[0].SeqNum == p.Next-1
+	switch {
+	case beyondTail, exists && found[0].Timestamp != p.Timestamp:
+		r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next})
+		p.Next, p.Timestamp = 0, 0
+	case !exists:
+		r.Report(Notice{Kind: Unchecked, Stream: p.Stream, ID: p.ID, To: p.Next})
+	}
+	p.Generation = b.origin.Generation
+	return p
+}
+
+// backOff lets a stream wait for a later list. An outage may end at any time. A refusal mostly lasts, as that
+// of an unfinished recovery does, and steady polling would alert the operator.
+func (r *work) backOff(b *backlog, err error) {
+	isOutage, longest := retryable(err) && !s2.HasCode(err, s2.CodeRateLimited), 10*time.Minute
+	if isOutage {
+		longest = time.Minute
+	}
+	b.failures++
+	b.err, b.retryAt = err, time.Now().Add(min(time.Second<<min(b.failures, 10), longest))
+	if !retryable(err) || b.failures > 2 { // A failover is no news.
+		r.Report(Notice{Kind: ReadFailed, Stream: b.Name, ID: b.ID, Err: err})
+	}
+}
