@@ -69,6 +69,15 @@ func FindRunning(ctx context.Context, c Config, cluster format.Membership) ([]st
 	return cl.findAlive(ctx, false)
 }
 
+// IsStopped reports whether it is sure that no process of a cluster with one store runs. It is FindRunning for
+// a caller that has nothing but that store: of c, it needs only S3 and Meta, and sends nothing to the metastore.
+func IsStopped(ctx context.Context, c Config, store core.Store, cluster format.Membership) bool {
+	c = Config{S3: c.S3, Meta: c.Meta, Log: c.Log, Dials: agreedDials(cluster.Agreement, DefaultDials())}
+	c.Buckets[core.Standard] = []string{string(store)}
+	running, err := FindRunning(ctx, c, cluster)
+	return err == nil && len(running) == 0
+}
+
 // findAlive names the processes that run: some or, after the whole wait, all.
 func (c *Cluster) findAlive(ctx context.Context, all bool) (alive []string, err error) {
 	heard, _, err := c.ask(ctx, func(answer) bool { return !all })

@@ -149,12 +149,16 @@ func (s *clusterSeed) copyPause() (lasts bool) {
 
 // findRunning requires that no failure to get an answer is taken for silence.
 func (s *clusterSeed) findRunning() {
+	isStopped := func(ctx context.Context) bool { return IsStopped(ctx, s.config, "a", s.membership()) }
+	if len(s.config.buckets()) == 1 {
+		s.expect(isStopped(s.Context()), "a cluster without processes must count as stopped")
+	}
 	defer Contend(s.config, RestoreOptions{}, true).Close()
 	time.Sleep(100 * time.Millisecond) // It opens the buckets before any fault.
 	f := s.lastingFault(oneOf(s, "fault", lostRequest, rejection), oneOf(s, "verb", "list", "read"), keys.AnswersPrefix)
 	s.attempt(f, func(ctx context.Context) error {
 		alive, err := FindRunning(ctx, s.config, s.membership())
-		s.expect(err != nil || len(alive) > 0, "a running process is overlooked")
+		s.expect((err != nil || len(alive) > 0) && !isStopped(ctx), "a running process is overlooked")
 		return err
 	})
 }
