@@ -260,6 +260,7 @@ var names = [2]string{"alpha", "beta-1"}
 
 // Spec R15.
 func TestEmbeddedConforms(t *testing.T) {
+	tier.Long(t)
 	stack := embeddedtest.Start(t, names[:]...)
 	conform(t, newReal(t, stack.Client(), stack.Etcd, config(stack.S3), names), wall, core.SpecDials().PartMin)
 }

@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/tier"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 	"nova/scenarios"
@@ -54,6 +55,7 @@ func newInMemory(t *testing.T) inMemory {
 }
 
 func TestStoresInMemoryConform(t *testing.T) {
+	tier.Long(t)
 	for _, c := range scenarios.Cases() {
 		t.Run(c.Name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

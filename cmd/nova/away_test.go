@@ -6,10 +6,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"nova/internal/testkit/tier"
 )
 
 // Spec H3: Lists of what etcd knows do not wait for a store that does not answer
 func TestListingsDoNotWaitForAStore(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--etcd (\S+)`)
 	awaitCondition(t, "the star is registered", func() bool {

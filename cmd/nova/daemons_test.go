@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/poll"
+	"nova/internal/testkit/tier"
 	"nova/prod/s3store"
 )
 
@@ -53,6 +54,7 @@ func devOf(t *testing.T, flags ...string) (server string, cluster []string) {
 
 // The daemons and the client as processes of their own, over the stores of nova dev.
 func TestDaemons(t *testing.T) {
+	tier.Long(t)
 	data := filepath.Join(t.TempDir(), "data")
 	_, at := daemonOf(t, []string{"dev", "--data", data, "--listen", "127.0.0.1:0"},
 		`--server (\S+)`, `--etcd (\S+)`, `--s3 (\S+)`, `AWS_ACCESS_KEY_ID=(\S+)`, `AWS_SECRET_ACCESS_KEY=(\S+)`)
@@ -129,6 +131,7 @@ func TestDaemons(t *testing.T) {
 
 // The dials are the default ones: with the local ones, a star that stalls for two seconds counts as dead.
 func TestARunningStarIsNotDecommissioned(t *testing.T) {
+	tier.Long(t)
 	u, on := terminal{T: t}, emptyStores(t)
 	u.does("", 0, "", "init --name test", on...)
 	_, at := daemonOf(t, append([]string{"star", "--star", "running", "--listen", "127.0.0.1:0"}, on...), `for=clients address=(\S+)`)

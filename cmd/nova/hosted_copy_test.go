@@ -53,6 +53,7 @@ func (c *simulated) requireCopied(object string) {
 }
 
 func TestAnUnfinishedFirstCopyKeepsWhatItsSourceLoses(t *testing.T) {
+	tier.Long(t)
 	simulate(t, oneBucket+localDials, func(c *simulated) {
 		auditor := c.start("auditor")
 		c.add("logs", 3)

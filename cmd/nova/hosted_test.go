@@ -153,6 +153,7 @@ func TestAfterOneStartNoTakeoverOrRecoveryPassesDeletedSlots(t *testing.T) {
 }
 
 func TestATakeoverThatMustPassDeletedSlotsFinishes(t *testing.T) {
+	tier.Long(t)
 	simulate(t, oneBucket, func(c *simulated) {
 		c.age(500_000, time.Second)
 		c.must(c.recoverLogs())

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"nova/internal/testkit/tier"
 )
 
 // terminal runs commands against a nova dev with a tokens file.
@@ -53,6 +55,7 @@ func (u terminal) prints(want, line string, more ...string) {
 }
 
 func TestCommandsAsPeopleTypeThem(t *testing.T) {
+	tier.Long(t)
 	u := newTerminal(t)
 	for name, test := range map[string]func(terminal){
 		"basins": terminal.basins, "tokens": terminal.tokens, "least rights": terminal.leastRights,

@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/pflag"
+
+	"nova/internal/testkit/tier"
 )
 
 // nova runs one command line in this process.
@@ -97,6 +99,7 @@ func TestDaemonsHaveTheSpecificationsFlags(t *testing.T) {
 }
 
 func TestWrongCommandLinesAreRefused(t *testing.T) {
+	tier.Long(t)
 	t.Setenv("AWS_ACCESS_KEY_ID", "k")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "s")
 	for _, c := range []struct {
@@ -149,6 +152,7 @@ func TestWrongCommandLinesAreRefused(t *testing.T) {
 }
 
 func TestSimRunsASeed(t *testing.T) {
+	tier.Long(t)
 	code, out, errs := nova(t, "", "sim", "run", "--seeds", "3..5", "--effects", "300", "--counters")
 	if code != 0 || !strings.Contains(out, "2 runs, ") || !strings.Contains(out, ", 0 broken") || !strings.Contains(out, "points cut before ") {
 		t.Errorf("%d\n%s%s", code, out, errs)

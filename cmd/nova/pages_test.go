@@ -52,6 +52,7 @@ func blocks(t *testing.T, page, language string) (text string) {
 
 // The examples of README.md print what the page says, beside nova dev.
 func TestExamplesOfTheReadme(t *testing.T) {
+	tier.Long(t)
 	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--server (\S+)`)
 	for _, example := range strings.Split("\n"+blocks(t, "../../README.md", "console"), "\n$ ")[1:] {
 		line, want, _ := strings.Cut(example, "\n")

@@ -6,10 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/tier"
 	"nova/prod/overview"
 )
 
 func TestStatusAndConsolesPriceRequestsByTheirFlags(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--price-per-1000-puts", "7"}, `console +(\S+)`, `--etcd (\S+)`, `--s3 (\S+)`)
 	_, auditor := daemonOf(t, []string{"auditor", "--auditor", "c", "--etcd", at[1], "--s3", at[2], "--local-dials", "--metrics-listen", "127.0.0.1:0", "--price-per-1000-gets", "0.25"}, `for=metrics address=(\S+)`)

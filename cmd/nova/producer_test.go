@@ -10,11 +10,13 @@ import (
 
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/poll"
+	"nova/internal/testkit/tier"
 )
 
 // Spec W4: nova stream append sends each line of a live producer without waiting for the next.
 // When the star is killed, the lines go to another, and each is in once
 func TestALiveProducer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dev, on := devOf(t)
 	star := newMortal(t, "doomed", on)

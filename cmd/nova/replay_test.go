@@ -17,6 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/journal"
@@ -140,6 +141,7 @@ func openBrisk(ctx context.Context, t *testing.T, log *slog.Logger) (*daemon.Clu
 //
 // Spec I13.
 func TestJournalOfProduction(t *testing.T) {
+	tier.Long(t)
 	dir := filmed(t)
 	code, out, errs := nova(t, "", "sim", "replay", dir)
 	// Whether the judge can follow every write depends on timing, so its note is allowed.
@@ -237,6 +239,7 @@ func TestJournalThatIsDamaged(t *testing.T) {
 
 // The daemons' flags: each writes its own journal, which is replayed once it ended.
 func TestDaemonsKeepJournals(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	mine := func(name string) []string {
 		return []string{"--journal", filepath.Join(dir, name), "--journal-max-mib", "2"}

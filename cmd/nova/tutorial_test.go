@@ -7,10 +7,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"nova/internal/testkit/tier"
 )
 
 // The commands of docs/tutorial.md, run in one shell beside nova dev, print what the page says.
 func TestTutorial(t *testing.T) {
+	tier.Long(t)
 	page, err := os.ReadFile("../../docs/tutorial.md")
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"nova/internal/testkit/tier"
 )
 
 // TestMain lets the test binary stand in for novasim when a search starts its workers.
@@ -17,6 +19,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestTheFuzzCommand(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	for _, c := range []struct {
 		flags string

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
 )
 
 func TestReplayAndShrink(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	path, err := record.Run(sim.Config{Seed: 5, Effects: 200, Scene: clients.Nova}).Record.Write(dir)
 	if err != nil {

@@ -177,6 +177,7 @@ func possible(o core.Outcome, op *core.Op) bool {
 
 // Two operators, two auditors, and a star that tries to come back, in many orders.
 func TestTwoOperators(t *testing.T) {
+	tier.Long(t)
 	seeds := 60
 	if testing.Short() {
 		seeds = 5

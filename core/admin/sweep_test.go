@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 )
 
 // G18: the last batch marker is resolved, its trim-check stands, a reader has a
@@ -113,6 +114,7 @@ func reaped(r *rig) {
 // deleted, and stop nobody.
 // Spec ND3.
 func TestForeignKeysStopNobody(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t)
 	r.Dials.DeleteBatch = 1000
 	reaped(r)

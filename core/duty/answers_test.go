@@ -34,6 +34,7 @@ func answered(p *labProc, k int, o core.Outcome) bool {
 // done" and not a lie about what stands. No law is broken, and once the answers
 // are honest again the end is the same.
 func TestEveryAnswerOfEveryDuty(t *testing.T) {
+	tier.Long(t)
 	smallRewrite := func() *lab {
 		l := newLab(t)
 		l.mintChain("s", 1, core.Express)

@@ -45,6 +45,7 @@ func (l *lab) runProcessesUntil(until core.Ms, ps ...*labProc) {
 // Spec C17: The last stream is deleted. The backlog drains to nothing with no stream left.
 // Spec L8.
 func TestAuditorsToTheFixedPoint(t *testing.T) {
+	tier.Long(t)
 	l := rewriteWorld(t)
 	l.Dials.PollEvery = 30_000
 	l.create(9, 0)
@@ -125,6 +126,7 @@ func TestAuditorRegisters(t *testing.T) {
 //
 // Spec R36: Express buckets hold nothing but slots, and none for longer than their age cap
 func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
+	tier.Long(t)
 	l := rewriteWorld(t)
 	l.Dials.PollEvery = 30_000
 	born := map[core.Obj]core.Ms{}

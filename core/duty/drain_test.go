@@ -9,6 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/machinetest"
+	"nova/internal/testkit/tier"
 )
 
 // toy is a duty that resolves its marker, unless the marker's identity says
@@ -77,6 +78,7 @@ func eachQueue(t *testing.T, f func(t *testing.T, q keys.Queue)) {
 // thousand done, one parked with its reason.
 // Spec G8.
 func TestDamagedHeadDoesNotStarve(t *testing.T) {
+	tier.Long(t)
 	damagedHeadDoesNotStarve(t, 200)
 	damagedHeadDoesNotStarve(t, 1000)
 }

@@ -11,6 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/core/protocol"
+	"nova/internal/testkit/tier"
 )
 
 func orphanPass(l *lab) *labProc {
@@ -429,6 +430,7 @@ func TestOrphanVisibleThenKilled(t *testing.T) {
 // Spec OR6: After a failed read the job fails, and the object stays
 // Spec C5, G10.
 func TestOrphanAnswers(t *testing.T) {
+	tier.Long(t)
 	states := []struct {
 		name string
 		cut  func(p *labProc)

@@ -6,6 +6,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 )
 
 // While the row stands that pauses a queue, nothing of the queue is begun. Afterwards all of it
@@ -40,6 +41,7 @@ func TestAPausedQueueBeginsNothing(t *testing.T) {
 // A pass with a great backlog hears of a pause that begins meanwhile within a poll: no further
 // marker is begun, not even of the page that is at work.
 func TestALongPassHearsOfAPause(t *testing.T) {
+	tier.Long(t)
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		l := newLab(t)
 		e := &core.Env{Dials: l.Dials}

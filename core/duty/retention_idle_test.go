@@ -109,6 +109,7 @@ func TestRecordsAfterAPauseExpireInTime(t *testing.T) {
 }
 
 func TestMarkersThatRipenOneByOneSharePasses(t *testing.T) {
+	tier.Long(t)
 	l := newLab(t)
 	for i := range 600 {
 		l.armMarker(keys.Retention, i+1, l.Now+core.Ms(100*i))

@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 )
 
 func runSettle(d *Settle, t core.Turn, e *core.Env, due *Due) core.Verdict { return d.Step(t, e, due) }
@@ -192,6 +193,7 @@ func TestSettleResolves(t *testing.T) {
 // Spec ST18: Any process can finish a crashed settlement, and reaches the same cut
 // Spec G22: Self-armed clocks multiply: re-arm and resolve in one transaction
 func TestSettleConvergesAfterEveryCut(t *testing.T) {
+	tier.Long(t)
 	l := settleWorld(t)
 	n := sweepCuts(l, settlePass, func(l *lab) { l.drainSettle() }, settledWell)
 	swept := settleWorld(t)
@@ -218,6 +220,7 @@ func TestSettleConvergesAfterEveryCut(t *testing.T) {
 //
 // Spec C5, G10.
 func TestSettleUnderEveryAnswer(t *testing.T) {
+	tier.Long(t)
 	for _, o := range []core.Outcome{core.Unknown, core.Refused, core.NoSpace, core.Damaged, core.OutOfRange} {
 		for k := 0; ; k++ {
 			l := settleWorld(t)

@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 )
 
 // rewriteWorld is an express chain with three batches and three streams.
@@ -193,6 +194,7 @@ func TestSettleRewriteWithoutItsLease(t *testing.T) {
 // Spec SR26: Completed members judge as covered on a re-run; outputs that were published and never
 // referenced stay under their intents
 func TestSettleRewriteCrashSweep(t *testing.T) {
+	tier.Long(t)
 	for name, make := range map[string]func() *lab{
 		"first": func() *lab { l := rewriteWorld(t); l.Dials.MarkersPerEra = 3; return l },
 		"tail-fill": func() *lab {

@@ -86,7 +86,10 @@ func TestDrainAmongAMillionMarkers(t *testing.T) {
 }
 
 // Spec C35.
-func TestALongTeardownSurvivesACrashAfterEachTransaction(t *testing.T) { crashLongTeardown(t, 1200, 1) }
+func TestALongTeardownSurvivesACrashAfterEachTransaction(t *testing.T) {
+	tier.Long(t)
+	crashLongTeardown(t, 1200, 1)
+}
 
 // Spec C35.
 func TestTeardownOfAHundredThousandRows(t *testing.T) {

@@ -100,6 +100,7 @@ func TestAMillionEntriesGoWithinBoundedMemory(t *testing.T) {
 
 // An era keeps little of a stream whose member has ended.
 func TestAnEraKeepsLittleOfEachStream(t *testing.T) {
+	tier.Long(t)
 	const streams = 20_000
 	r, era := newRig(t, Options{}), core.Path{}.Then(core.Branch(keys.Denorm)).Then(0)
 	r.Sent(r.now, era.Then(0).Then(0), new(core.Stage(core.Obj{}, 1))) // It keeps the job alive.

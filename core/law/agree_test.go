@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 )
 
 // standingNow is what a judge says, without the breaches of single changes.
@@ -154,6 +155,7 @@ func TestJudgeAgrees(t *testing.T) {
 // TestJudgeAgreesOnEach: each change of the pool alone, and then undone, in the sound
 // world and in a world without second replicas.
 func TestJudgeAgreesOnEach(t *testing.T) {
+	tier.Long(t)
 	pool := drawFrom()
 	lone := soundWorld()
 	maps.DeleteFunc(lone.bodies, func(o core.Obj, _ string) bool { return o.Store == "b" })

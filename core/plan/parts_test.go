@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
+	"nova/internal/testkit/tier"
 )
 
 const (
@@ -101,6 +102,7 @@ func copied(a Assembly) (n int64) {
 // (5 MiB minimum but for the last part, 10,000 parts, copy ranges within limits), small chunks
 // between large ones included.
 func TestAssembleSizes(t *testing.T) {
+	tier.Long(t)
 	d := core.SpecDials()
 	for _, n := range []int64{0, 1, 5*mib - 1, 5 * mib, 5*gib + 1, 100 * gib} {
 		for _, copyable := range []bool{false, true} {

@@ -9,6 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/machinetest"
+	"nova/internal/testkit/tier"
 	"nova/sim/world"
 )
 
@@ -20,6 +21,7 @@ func (c *cluster) emptyMetastore() {
 // A restore is overtaken before each of its operations in turn. Its successor's server has deleted an old slot
 // by then, and written one to a new chain.
 func TestAnOvertakenRestoreFencesNoNewChainAndReportsNoLoss(t *testing.T) {
+	tier.Long(t)
 	const theirs = 3 // a generation
 	for at := 1; ; at++ {
 		c := withTerm(t)
@@ -60,6 +62,7 @@ func TestAnOvertakenRestoreFencesNoNewChainAndReportsNoLoss(t *testing.T) {
 
 // A restore stalls before each of its operations in turn, while another restores the same metastore.
 func TestAStalledRestoreLeavesItsSuccessorsClusterRunning(t *testing.T) {
+	tier.Long(t)
 	for name, lostCreates := range map[string]int{"no fault": 0, "one store lacks its generation": 1, "all stores lack it": len(stores)} {
 		t.Run(name, func(t *testing.T) {
 			for at := 0; ; at++ {

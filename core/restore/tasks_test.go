@@ -10,6 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/machinetest"
+	"nova/internal/testkit/tier"
 )
 
 // runUntil steps a process until a condition holds.
@@ -23,6 +24,7 @@ func (c *cluster) runUntil(p *machinetest.Process, what string, holds func() boo
 }
 
 func TestTheKeeperNamesTheStoreThatFails(t *testing.T) {
+	tier.Long(t)
 	var k backup.Keeper
 	for _, x := range []struct {
 		kind   core.Kind

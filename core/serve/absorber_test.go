@@ -32,6 +32,7 @@ func (w *world) longestBatch() (slots int) {
 
 // A star's rows grow with its streams and its rate, and not with its appends.
 func TestABusyStarAbsorbsInLongBatches(t *testing.T) {
+	tier.Long(t)
 	const rate, seconds = 8, 20
 	w, c, p, star, ids := busyStar(t, rate)
 	if rows := len(w.Keys("ref/")); rows > rate*seconds+2*len(ids) || w.longestBatch() <= w.Dials.SettleBatch {
@@ -47,6 +48,7 @@ func TestABusyStarAbsorbsInLongBatches(t *testing.T) {
 }
 
 func TestAStarWithinItsRateAbsorbsEverySecond(t *testing.T) {
+	tier.Long(t)
 	w, _, _, star, _ := busyStar(t, core.SpecDials().AbsorbRate)
 	if waiting := len(star.absorber.backlog); w.longestBatch() > 12 || waiting > 12 {
 		t.Errorf("a batch of %d slots, and %d wait", w.longestBatch(), waiting)
@@ -128,6 +130,7 @@ func TestALongBatchIsTakenOver(t *testing.T) {
 
 // A star whose absorbs wait for their rate holds a bounded backlog.
 func TestTheBacklogIsBounded(t *testing.T) {
+	tier.Long(t)
 	w, c, p, star, ids := leaseless(t, 40)
 	d := &p.Env.Dials
 	d.AbsorbRate, d.SettleBatch, d.BacklogSlots = 1, 2, 16

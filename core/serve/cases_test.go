@@ -10,6 +10,7 @@ import (
 	"nova/core/keys"
 	"nova/core/protocol"
 	"nova/internal/testkit/machinetest"
+	"nova/internal/testkit/tier"
 )
 
 // pausePut pauses a process just before it delivers its next slot PUT.
@@ -321,6 +322,7 @@ func (w *world) batchOf(star string, epoch uint64, n int) (protocol.Chain, []pro
 // Spec G15: A zombie's absorb has nothing to compare: head and writer record, only beyond the end
 // Spec G14, SR1.
 func TestAbsorbersRace(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(150) {
 		w := newWorld(t, seed, "a")
 		w.Dials.StreamsPerTxn, w.Dials.SpansPerRow, w.Dials.SizeTrigger = 2, 2+int(seed%3), 300
@@ -417,6 +419,7 @@ func TestCheckpointComparesTheMarker(t *testing.T) {
 // 128 operations and 1.5 MiB, and a cut between any two of them converges.
 // Spec G9.
 func TestWideAndDeepBatches(t *testing.T) {
+	tier.Long(t)
 	w := newWorld(t, 23, "a")
 	c := newClient(w)
 	p := w.star("p1", "s1")

@@ -6,11 +6,13 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/testkit/machinetest"
+	"nova/internal/testkit/tier"
 )
 
 // A star is cut at every effect, before it and after it; its streams go on
 // elsewhere. Nothing that was acknowledged is lost or stands twice.
 func TestCutAtEveryEffect(t *testing.T) {
+	tier.Long(t)
 	t.Run("claims", func(t *testing.T) { cutAtEveryEffect(t, format.Newest()) })
 	t.Run("leases", func(t *testing.T) { cutAtEveryEffect(t, format.Format1) })
 }

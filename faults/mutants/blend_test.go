@@ -2,6 +2,7 @@ package mutants_test
 
 import (
 	"nova/faults/mutants"
+	"nova/internal/testkit/tier"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -77,6 +78,7 @@ func main() {
 //
 // Spec I17.
 func TestBlend(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	writeTree(t, dir, blended)
 	bugs, err := mutants.Load(filepath.Join(dir, "planted"))

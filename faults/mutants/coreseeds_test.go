@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"nova/faults"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 )
 
@@ -96,6 +97,7 @@ func equalFields[T comparable](a, b *T) (n int) {
 }
 
 func TestAStaleCoreSeedIsReplacedByOneOfItsTheme(t *testing.T) {
+	tier.Long(t)
 	hasTheme := func(seed uint64) bool { return sim.New(sim.Config{Seed: seed}).Options.Theme == sim.DeadStars }
 	stale := uint64(slices.IndexFunc(firstSeeds(), hasTheme))
 	for _, seed := range similarCoreSeeds(&Planted{}, stale)[:10] {

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"nova/internal/components"
+	"nova/internal/testkit/tier"
 )
 
 const goldenScripts = "./scenarios/golden"
@@ -126,6 +127,7 @@ func (c *checks) buildOnce(ctx context.Context, overlay, what string, args func(
 
 // A renamed test or script is noticed without a build of the mutants.
 func TestKillersExist(t *testing.T) {
+	tier.Long(t)
 	root, bugs := loadAll(t)
 	for _, bug := range bugs {
 		for _, k := range bug.killedBy {

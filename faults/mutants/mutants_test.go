@@ -261,6 +261,7 @@ func TestMutants(t *testing.T) {
 // Every bug that is planted in this tree still applies. That it compiles, and what
 // sees it, TestPlantedAreKilled says.
 func TestPlantedApply(t *testing.T) {
+	tier.Long(t)
 	root, err := faults.ModuleRoot(".")
 	if err != nil {
 		t.Fatal(err)

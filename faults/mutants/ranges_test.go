@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"nova/faults/mutants"
+	"nova/internal/testkit/tier"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -52,6 +53,7 @@ func main() {
 //
 // Spec I17.
 func TestMutantsOnRanges(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	writeTree(t, dir, ranged)
 	t.Chdir(dir)
@@ -69,6 +71,7 @@ func TestMutantsOnRanges(t *testing.T) {
 
 // Spec I17.
 func TestStrategies(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	writeTree(t, dir, ranged)
 	t.Chdir(dir)

@@ -14,6 +14,7 @@ import (
 
 	"nova/core/backup"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 )
 
 func must(t *testing.T, err error) {
@@ -128,6 +129,7 @@ func TestSpaceIsFreedWhileEtcdRuns(t *testing.T) {
 }
 
 func TestAFileFullOfRowsIsNotDefragmentedAgainAndAgain(t *testing.T) {
+	tier.Long(t)
 	s := newStepped(t)
 	for i := range 800 {
 		_, err := s.client.Put(t.Context(), fmt.Sprint("nova/", i), strings.Repeat("x", 8000))
@@ -182,6 +184,7 @@ func TestABackupIsSparedInAFullEtcd(t *testing.T) {
 }
 
 func TestAStartFreesSpace(t *testing.T) {
+	tier.Long(t)
 	for _, percent := range []int64{84, 200} {
 		c := smallEtcd(t)
 		e, err := launch(t.Context(), c)

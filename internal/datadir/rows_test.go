@@ -10,6 +10,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+
+	"nova/internal/testkit/tier"
 )
 
 const hotKey = "nova/stream/1"
@@ -59,6 +61,7 @@ func everyWrite() []clientv3.Op {
 }
 
 func TestEveryWriteReachesTheRowCache(t *testing.T) {
+	tier.Long(t)
 	e, own, outside := ownAndOutside(t)
 	for _, writer := range []*clientv3.Client{own, outside} {
 		for i, op := range everyWrite() {
@@ -87,6 +90,7 @@ func TestEveryWriteReachesTheRowCache(t *testing.T) {
 }
 
 func TestKeptRowsAreCurrentUnderCancelledWrites(t *testing.T) {
+	tier.Long(t)
 	_, own, outside := ownAndOutside(t)
 	writes := everyWrite()
 	for range 150 {

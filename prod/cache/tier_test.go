@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/testkit/tier"
 )
 
 // Keys are spread evenly, whatever the order of the addresses; when one goes, the
@@ -79,6 +80,7 @@ func TestTierDeletesThroughTheOwners(t *testing.T) {
 //
 // Spec R80: If a cache fails, the request goes straight to the store
 func TestTierFallsBack(t *testing.T) {
+	tier.Long(t)
 	for name, handler := range map[string]http.HandlerFunc{
 		"down":   nil,
 		"500":    func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(500) },

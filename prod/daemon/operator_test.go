@@ -17,6 +17,7 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/tier"
 )
 
 func TestNodesOfRows(t *testing.T) {
@@ -65,7 +66,10 @@ func TestNodesOfRows(t *testing.T) {
 // is closed everything of it goes but the record, and its name serves nobody.
 //
 // Spec ST20.
-func TestAStarIsDecommissioned(t *testing.T) { synctest.Test(t, testAStarIsDecommissioned) }
+func TestAStarIsDecommissioned(t *testing.T) {
+	tier.Long(t)
+	synctest.Test(t, testAStarIsDecommissioned)
+}
 func testAStarIsDecommissioned(t *testing.T) {
 	c, _ := clusterOn(t, memstores.ForLongWaits(DefaultDials()))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)

@@ -17,6 +17,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 	"nova/prod/exec"
 )
 
@@ -181,6 +182,7 @@ func TestAScrubTakesManyStreamsAtOnce(t *testing.T) {
 }
 
 func TestAScrubReportsInOrderWhereverItIsStopped(t *testing.T) {
+	tier.Long(t)
 	for _, shape := range []struct{ streams, records int }{{200, 3}, {4, scrubAhead + 100}} {
 		synctest.Test(t, func(t *testing.T) {
 			const perSlot, lostEvery = 2, 37

@@ -12,6 +12,7 @@ import (
 	"nova/core/law"
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/tier"
 	"nova/prod/exec"
 )
 
@@ -154,7 +155,10 @@ func testVerifyFindsWhatIsBroken(t *testing.T) {
 }
 
 // What others do while verify looks makes no false alarm.
-func TestVerifyBesideWork(t *testing.T) { synctest.Test(t, testVerifyBesideWork) }
+func TestVerifyBesideWork(t *testing.T) {
+	tier.Long(t)
+	synctest.Test(t, testVerifyBesideWork)
+}
 func testVerifyBesideWork(t *testing.T) {
 	c, _ := clusterOn(t, Local()) // Rewrites and teardowns begin within seconds.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

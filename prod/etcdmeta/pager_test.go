@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 )
 
 // index counts the rows that etcd would visit for a pager.
@@ -96,6 +97,7 @@ func TestLandmarksDoNotChangeAPage(t *testing.T) {
 }
 
 func TestAPageOfAListVisitsFewRows(t *testing.T) {
+	tier.Long(t)
 	const streams, pages = 200_000, 100
 	random := rand.New(rand.NewPCG(1, 1))
 	from, end := keys.BucketNamesRange("basin")
@@ -122,6 +124,7 @@ func TestAPageOfAListVisitsFewRows(t *testing.T) {
 }
 
 func TestAScanOfAllRowsVisitsEachAFewTimes(t *testing.T) {
+	tier.Long(t)
 	const rows, limit = 400_000, 2048
 	x := newIndex(rows, func(i int) string {
 		id := uint64(i / 4)

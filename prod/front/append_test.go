@@ -15,6 +15,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
+	"nova/internal/testkit/tier"
 	"nova/prod/budget"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -224,6 +225,7 @@ func TestLinesThatFailHalfWay(t *testing.T) {
 // Clients that never finish a line hold no more memory than the pools have, and whoever needs it
 // gets it.
 func TestSilentClientsGiveWay(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := serve(t, front.Config{Memory: front.Memory{Sessions: budget.NewPool(400 << 10), Bodies: budget.NewPool(4 << 20)}})
 	s.creates("x")

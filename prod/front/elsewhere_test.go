@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/testkit/tier"
 	"nova/prod/front"
 )
 
@@ -52,6 +53,7 @@ func TestAnotherStarServesTheStream(t *testing.T) {
 }
 
 func TestTheOtherStarIsAway(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := serve(t, front.Config{})
 	s.creates("x")

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"nova/internal/testkit/tier"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
@@ -36,6 +37,7 @@ func lastFrame(s *session) s2.Frame {
 }
 
 func TestAClosingLeaderLeavesConnectionsToOtherStarsAlone(t *testing.T) {
+	tier.Long(t)
 	for protocol, set := range protocols {
 		t.Run(protocol, func(t *testing.T) {
 			ending, end := context.WithCancel(t.Context())

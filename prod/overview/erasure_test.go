@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/internal/unfinished"
 	"nova/prod/s2"
@@ -28,6 +29,7 @@ func (b *bench) hasBytes(text string) (has bool) {
 
 // While the bytes exist, why says so, and each time that it gives is late enough.
 func TestAnErasureIsConfirmed(t *testing.T) {
+	tier.Long(t)
 	for what, holdFor := range map[string]time.Duration{"b/n": time.Hour, "b/n@0": 0} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t)

@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/exec"
 	"nova/prod/s3store"
@@ -62,7 +63,10 @@ func found(t *testing.T, e *Explanation, prefix string) string {
 
 // A record is followed from its slot into its stream's object, until its stream is deleted and
 // nothing of it is left. The explanation says at each stop what is true, and writes nothing.
-func TestWhyThroughTheLifeOfARecord(t *testing.T) { synctest.Test(t, testWhyThroughTheLifeOfARecord) }
+func TestWhyThroughTheLifeOfARecord(t *testing.T) {
+	tier.Long(t)
+	synctest.Test(t, testWhyThroughTheLifeOfARecord)
+}
 func testWhyThroughTheLifeOfARecord(t *testing.T) {
 	b := newBench(t)
 	id := b.append("n", "one", "two")

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/internal/testkit/tier"
 	"nova/prod/s3store"
 )
 
@@ -198,6 +199,7 @@ func TestProbeSeesVersionsInTheAnswerToAPut(t *testing.T) {
 // Spec B8: A bucket is refused whose lifecycle rules would take live data: they expire
 // objects, or move them to an archive class
 func TestProbeReadsLifecycleRules(t *testing.T) {
+	tier.Long(t)
 	a := newAWS(t)
 	defer a.forget()
 	rule := func(status, filter, action string) string {

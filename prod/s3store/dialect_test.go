@@ -18,6 +18,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"nova/core"
+	"nova/internal/testkit/tier"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 )
@@ -61,6 +62,7 @@ func put(t *testing.T, s *s3store.Store, key, val string) {
 // Spec C40: A server that ignores If-None-Match; one that answers 501: refused at the start,
 // naming what is missing.
 func TestProbeRefuses(t *testing.T) {
+	tier.Long(t)
 	isComplete := func(r *http.Request) bool { return r.Method == http.MethodPost && r.URL.Query().Has("uploadId") }
 	isPut := func(r *http.Request) bool { return r.Method == http.MethodPut && !r.URL.Query().Has("uploadId") }
 	cases := []struct {

@@ -25,6 +25,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/testkit/tier"
 	"nova/prod/s3store"
 )
 
@@ -88,6 +89,7 @@ func connect(t *testing.T, c s3store.Config, b s3store.Bucket) *s3store.Store {
 }
 
 func TestProbeOfProviders(t *testing.T) {
+	tier.Long(t)
 	suspended := func(rules string) quirk {
 		return func(w http.ResponseWriter, r *http.Request) bool {
 			for query, answer := range map[string]string{"versioning": "<Status>Suspended</Status>", "lifecycle": rules} {

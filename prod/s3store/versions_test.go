@@ -27,6 +27,7 @@ func versioned(rules string, next quirk) quirk {
 }
 
 func TestProbeOfVersionedBuckets(t *testing.T) {
+	tier.Long(t)
 	const versions = "<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration>"
 	const both = versions + "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>"
 	const refused = "--s3-allow-versioning"

@@ -11,6 +11,7 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/dirstore"
 	"nova/prod/embedded/embeddedtest"
@@ -28,6 +29,7 @@ func (h *heldBack) Write(line []byte) (int, error) {
 
 // That the hold ends after an hour is tested in prod/dirstore.
 func TestAClockAYearAheadDeletesNothing(t *testing.T) {
+	tier.Long(t)
 	const day = 24 * 3_600_000
 	var ahead atomic.Int64
 	var held heldBack

@@ -133,6 +133,7 @@ func (r *rig) files(pattern string) []string {
 }
 
 func TestADirectoryIsEnough(t *testing.T) {
+	tier.Long(t)
 	r := newRig(t)
 	r.refused(r.server("data", "--s3-region", "eu-west-1"), "is set without a bucket: give --bucket")
 	r.refused(r.server("data", "--bucket", ""), "give --bucket")

@@ -15,6 +15,7 @@ import (
 
 	"nova/core/law"
 	"nova/faults"
+	"nova/internal/testkit/tier"
 	"nova/scenarios/script"
 )
 
@@ -74,7 +75,10 @@ func TestDuties(t *testing.T) { playScripts(t, "duty-*.txt") }
 // TestCases plays the cases from the field.
 //
 // Spec C24, G1, G2, G3, G5, G6, G8, G10, G13, G17, G21, RC9, RT11.
-func TestCases(t *testing.T) { playScripts(t, "c[0-9]*.txt") }
+func TestCases(t *testing.T) {
+	tier.Long(t)
+	playScripts(t, "c[0-9]*.txt")
+}
 
 // TestGaps plays what closes a gap of the specification and is in no case.
 //

@@ -10,6 +10,7 @@ import (
 	"nova/core/law"
 	"nova/core/serve"
 	"nova/faults"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 )
 
@@ -69,6 +70,7 @@ func (l *steadyLoad) tick(s *sim.Sim) {
 // Under steady load, span rows are bounded by the quota or by the spread of a stream, however far
 // away the age cap is. Below both, nothing is rewritten early.
 func TestSteadyLoadBoundsSpanRows(t *testing.T) {
+	tier.Long(t)
 	const lag = 15 // appends while a survey and a rewrite run
 	for name, c := range map[string]struct {
 		streams, spreadSlots int

@@ -95,6 +95,7 @@ func rewrite(t *testing.T, found map[string]int) {
 // Spec I5: Partial-order reduction leaves out orders and nothing that can be told apart; a switch
 // turns it off
 func TestReductionAgrees(t *testing.T) {
+	tier.Long(t)
 	for _, name := range [...]string{"reap-two", "reap-reader", "collect", "orphan-late", "settle-zombie"} {
 		w := FindWorld(name)
 		w.Dials.SlotsAhead = 2 // Without reduction, each concurrent read multiplies the states.
@@ -120,6 +121,7 @@ func TestReductionAgrees(t *testing.T) {
 // Spec I16: What a search keeps from guess to guess, and the judge that goes from world to world,
 // say what a search and a judge that begin afresh say
 func TestGuessesLeadToTheSearchThatNeedsNone(t *testing.T) {
+	tier.Long(t)
 	guesses := 0
 	for _, name := range [...]string{"reap-two", "reap-reader", "collect", "orphan-late", "settle-zombie"} {
 		w := FindWorld(name)

@@ -17,6 +17,7 @@ import (
 	"nova/core/law"
 	"nova/faults"
 	"nova/internal/human"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/html"
@@ -60,6 +61,7 @@ func followed(d *html.Data, proc string) (out []string) {
 // Spec I10: A page shows a run: lanes, effects, cuts, the life of each object with its watchers,
 // the state before and after an event
 func TestPage(t *testing.T) {
+	tier.Long(t)
 	rec := record.Run(sim.Config{Seed: 11, Effects: 500, Scene: clients.Nova}).Record
 	path := filepath.Join(t.TempDir(), "run.html")
 	if err := html.Write(path, rec, clients.Nova); err != nil {
@@ -133,6 +135,7 @@ func TestPage(t *testing.T) {
 //
 // Spec I10.
 func TestPageFindsTheFirstFault(t *testing.T) {
+	tier.Long(t)
 	plan := faults.Plan{}
 	plan.Rate[faults.CutAfter] = 20_000
 	calm := sim.Config{Effects: 300, Plan: &faults.Plan{}, Scene: clients.Nova}
@@ -256,6 +259,7 @@ func TestPageCountsTheFaultsThatWereInjected(t *testing.T) {
 //
 // Spec I10.
 func TestPageStates(t *testing.T) {
+	tier.Long(t)
 	rec := record.Run(sim.Config{Seed: 12, Effects: 200, Scene: clients.Nova}).Record
 	var all []*sim.Event
 	states := true

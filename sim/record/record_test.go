@@ -21,6 +21,7 @@ import (
 // Spec I8: A failure is one file, which replays to the byte, and after a change as far as it fits,
 // saying what no longer matches
 func TestRecordRepeats(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(6) {
 		var logs [2]bytes.Buffer
 		c := sim.Config{Seed: seed, Effects: 900, Scene: clients.Nova}
@@ -63,6 +64,7 @@ func TestRecordText(t *testing.T) {
 //
 // Spec I8.
 func TestRecordRealigns(t *testing.T) {
+	tier.Long(t)
 	var rec *record.Record
 	for seed := uint64(60); ; seed++ {
 		rec = record.Run(sim.Config{Seed: seed, Effects: 1500, Scene: clients.Nova}).Record

@@ -12,6 +12,7 @@ import (
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/faults"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/world"
 )
@@ -80,6 +81,7 @@ func TestTheWorldIsBuiltAgain(t *testing.T) {
 //
 // Spec I14.
 func TestGoOn(t *testing.T) {
+	tier.Long(t)
 	s := recordStarAndAuditor(t)
 	dir := s.dir()
 	worked := int64(0)

@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/law"
 	"nova/faults"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/record"
 	"nova/sim/shrink"
@@ -58,6 +59,7 @@ func check(s *sim.Sim, v string) {
 // Spec I9: A failure shrinks to a story of at most 12 events that matter; the shrunk files run in
 // every test
 func TestShrink(t *testing.T) {
+	tier.Long(t)
 	scene := func(s *sim.Sim) { s.StartProcess(actor{}) }
 	found := 0
 	for seed := range uint64(400) {
@@ -124,6 +126,7 @@ func (leftActor) Gave(p *sim.Proc, _, v string) {
 //
 // Spec I9.
 func TestShrinkKeepsWhatIsLeft(t *testing.T) {
+	tier.Long(t)
 	scene := func(s *sim.Sim) { s.StartProcess(leftActor{}) }
 	kinds := map[string]bool{}
 	for seed := uint64(0); seed < 400 && len(kinds) < 2; seed++ {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"nova/faults"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/story"
@@ -14,6 +15,7 @@ import (
 
 // The job of a reap-check's last write has its delete, and nothing of the jobs before and beside it.
 func TestAJobHasItsOwnMutations(t *testing.T) {
+	tier.Long(t)
 	want := regexp.MustCompile(`step:\n.* delete +\S+/data/\S+ +ok +duty.reapDelete\n.* txn +due/reap/\S+ +\w+ +duty.reapResolve\nthe last transaction`)
 	jobs := 0
 	for seed := uint64(0); jobs < 20; seed++ {

@@ -8,6 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
@@ -33,6 +34,7 @@ func breaks(s *sim.Sim) {
 //
 // Spec I9.
 func TestStory(t *testing.T) {
+	tier.Long(t)
 	told := 0
 	for seed := uint64(0); seed < 40 && told < 4; seed++ { // Some runs write no settled object.
 		scene := func(s *sim.Sim) {

@@ -13,6 +13,7 @@ import (
 	"testing/fstest"
 
 	"nova/core/law"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
@@ -115,6 +116,7 @@ func wantFiles(t *testing.T, dir string, want ...string) {
 }
 
 func TestASearchKeepsEachFailureOnce(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	o := options(t, dir, "busy panic overflow", 4)
 	wantSearch(t, t.Context(), o, 3, "FAIL: 3 distinct failures. Ran 4 seeds",
@@ -135,6 +137,7 @@ func TestASearchKeepsEachFailureOnce(t *testing.T) {
 }
 
 func TestASearchSaysThatShrinkingRanOutOfTime(t *testing.T) {
+	tier.Long(t)
 	o := options(t, t.TempDir(), "busy", 2)
 	o.Shrink.Time = 1
 	wantSearch(t, t.Context(), o, 1, "# 1 seed; shrinking ran out of time")
@@ -151,6 +154,7 @@ func (interrupt interrupter) Write(line []byte) (int, error) {
 }
 
 func TestAnInterruptedSearchShrinksItsRecordLater(t *testing.T) {
+	tier.Long(t)
 	o := options(t, t.TempDir(), "busy", 0)
 	size := func() shrink.Size {
 		t.Helper()
@@ -176,6 +180,7 @@ func TestAnInterruptedSearchShrinksItsRecordLater(t *testing.T) {
 }
 
 func TestASearchRepeatsWhatAKillLeftUnfinished(t *testing.T) {
+	tier.Long(t)
 	o := options(t, t.TempDir(), "panic", 2)
 	killed, err := openDirectory(o.Dir, new(uint64(2)))
 	if err != nil {
@@ -193,6 +198,7 @@ func TestASearchRepeatsWhatAKillLeftUnfinished(t *testing.T) {
 }
 
 func TestASearchKeepsFailingHostSeeds(t *testing.T) {
+	tier.Long(t)
 	o := options(t, t.TempDir(), "", 2*(seedsPerHostSeed+1))
 	tree := t.TempDir()
 	t.Chdir(tree)
@@ -210,6 +216,7 @@ func TestASearchKeepsFailingHostSeeds(t *testing.T) {
 }
 
 func TestASearchKeepsFailingCasesOfComponents(t *testing.T) {
+	tier.Long(t)
 	o := options(t, t.TempDir(), "", seedsPerHostSeed+2)
 	t.Chdir(t.TempDir())
 	source := "func TestA(t *T) {\n\trapid.Check" + "(t, steptest.Property(run))\n}\n"
@@ -261,6 +268,7 @@ func TestAProcessThatDoesNotEndIsAskedForItsStacks(t *testing.T) {
 }
 
 func TestTheDirectoryIsBounded(t *testing.T) {
+	tier.Long(t)
 	d, err := openDirectory(t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)

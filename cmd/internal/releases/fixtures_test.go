@@ -125,6 +125,7 @@ func restore(t *testing.T, nova novabin.Binary, name, dir string, m *manifest) {
 
 // The record is of a seed that passes. It need not fit today's machines, but it must run to its end.
 func TestAReleasedRecordIsJudged(t *testing.T) {
+	tier.Long(t)
 	for _, release := range []string{release3, release4, release5, release6, release7, release8} {
 		t.Run(release, func(t *testing.T) { judgeRecord(t, release) })
 	}
@@ -263,6 +264,7 @@ func oldObjects(t *testing.T, dir string) []string {
 }
 
 func TestFixturesHoldEveryKindOfState(t *testing.T) {
+	tier.Long(t)
 	for _, name := range append([]string{release0, release1, release2}, ofFormat3...) {
 		decodeWriter := format.DecodeWriter
 		if name == release0 {

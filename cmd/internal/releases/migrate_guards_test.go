@@ -9,9 +9,11 @@ import (
 
 	"nova/cmd/internal/upgrade"
 	"nova/core"
+	"nova/internal/testkit/tier"
 )
 
 func TestAMigrationKeepsTheObjectsOfASharedBucket(t *testing.T) {
+	tier.Long(t)
 	f := openFixture(t, release0)
 	own := objects(t, f.dir, func(key string) bool { return strings.HasPrefix(key, "data/") })[0]
 	must(t, os.WriteFile(own[:len(own)-8]+"00ffffff", []byte("of another cluster"), 0o600))
@@ -23,6 +25,7 @@ func TestAMigrationKeepsTheObjectsOfASharedBucket(t *testing.T) {
 }
 
 func TestSwappedBucketsAreNoLoss(t *testing.T) {
+	tier.Long(t)
 	f := openFixture(t, release0)
 	b, o := &f.config.Buckets, f.options()
 	b[core.Standard], b[core.Express], o.AcceptLost = b[core.Express], b[core.Standard], true
@@ -33,6 +36,7 @@ func TestSwappedBucketsAreNoLoss(t *testing.T) {
 
 // A slot far above the last shows that the slots between were acknowledged.
 func TestAGapInAChainIsALoss(t *testing.T) {
+	tier.Long(t)
 	f := openFixture(t, release0)
 	for _, file := range objects(t, f.dir, func(key string) bool { return strings.HasPrefix(key, "chain/") }) {
 		slot, err := os.ReadFile(file)

@@ -124,6 +124,7 @@ func (f *fixture) overtake(pass string, copied func() *fixture) (winner *fixture
 
 // Both runs have the same copies. The slower finds that they differ from what is left of format 0.
 func TestAnOvertakenMigrationKeepsTheCopies(t *testing.T) {
+	tier.Long(t)
 	f := openFixture(t, release0)
 	dials := core.SpecDials() // With these, no periodic check ends the slower run first.
 	dials.Shards = f.config.Dials.Shards

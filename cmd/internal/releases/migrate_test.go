@@ -155,6 +155,7 @@ func (f *fixture) checkRefused() {
 }
 
 func TestALossNeedsTheOperator(t *testing.T) {
+	tier.Long(t)
 	f := openFixture(t, release0)
 	for _, file := range objects(t, f.dir, func(key string) bool { return strings.HasPrefix(key, "data/default/0000000000000001/") }) {
 		must(t, os.Remove(file))
@@ -180,6 +181,7 @@ func TestALossNeedsTheOperator(t *testing.T) {
 }
 
 func TestABadCopyIsMadeAgain(t *testing.T) {
+	tier.Long(t)
 	f := openFixture(t, release0)
 	before, o := oldObjects(t, f.dir), f.options()
 	o.Report = func(line string) {
@@ -200,6 +202,7 @@ func TestABadCopyIsMadeAgain(t *testing.T) {
 
 // The old release was killed in a settlement and in an upload, and shares its bucket with other files.
 func TestUnfinishedWorkIsMigrated(t *testing.T) {
+	tier.Long(t)
 	f, ctx := openFixture(t, release0), t.Context()
 	roots, err := stored.Connect(f.config, format.Cluster{})
 	must(t, err)

@@ -9,6 +9,7 @@ import (
 
 	"nova/cmd/internal/upgrade"
 	"nova/core"
+	"nova/internal/testkit/tier"
 	"nova/prod/exec"
 )
 
@@ -24,6 +25,7 @@ func (l *lastWrite) txn(ctx context.Context, s exec.Session, writes []core.Write
 
 // What answers after a reconnection may lack the rows of the copies that were verified.
 func TestAMigrationEndsAtAReconnection(t *testing.T) {
+	tier.Long(t)
 	f := openFixture(t, release0)
 	before, o, config := oldObjects(t, f.dir), f.options(), f.config
 	last := &lastWrite{}

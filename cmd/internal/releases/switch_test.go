@@ -10,6 +10,7 @@ import (
 	"nova/cmd/nova/demo"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/overview"
@@ -26,6 +27,7 @@ func (f *fixture) checkStatus(want string) {
 }
 
 func TestTheSwitch(t *testing.T) {
+	tier.Long(t)
 	f := openFixture(t, release1)
 	fails := func(err error, want string) {
 		t.Helper()
@@ -74,6 +76,7 @@ func TestTheSwitch(t *testing.T) {
 }
 
 func TestTheSwitchFromFormat2KeepsItsFeatures(t *testing.T) {
+	tier.Long(t)
 	f := openFixture(t, release2)
 	f.checkStatus("format 2; format 3 (nova upgrade) is needed for listing and accepting damaged records")
 	interrupted := f.options()

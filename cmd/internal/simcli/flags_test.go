@@ -9,6 +9,7 @@ import (
 	"nova/core/law"
 	"nova/core/transcript"
 	"nova/faults"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
@@ -31,6 +32,7 @@ func journalOf(t *testing.T, segments ...string) (dir string) {
 //
 // Spec I22.
 func TestFlagsThatDoNotApply(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	file, err := record.Run(sim.Config{Seed: 6, Effects: 50, Scene: clients.Nova}).Record.Write(dir)
 	if err != nil {
@@ -104,6 +106,7 @@ func TestFlagsThatDoNotApply(t *testing.T) {
 
 // What a broken seed is said to be repeated with repeats it to the byte.
 func TestAgainIsTheSame(t *testing.T) {
+	tier.Long(t)
 	for _, flags := range []string{
 		"--effects 300",
 		"--effects 300 --instant",

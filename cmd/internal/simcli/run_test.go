@@ -10,12 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/cli"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
 )
 
 func TestSimRecords(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	path, err := record.Run(sim.Config{Seed: 6, Effects: 200, Scene: clients.Nova}).Record.Write(dir)
 	if err != nil {
@@ -46,6 +48,7 @@ func TestSimRecords(t *testing.T) {
 }
 
 func TestWritingAFilePrintsNoLog(t *testing.T) {
+	tier.Long(t)
 	for _, flag := range []string{"--html", "--picture"} {
 		path := filepath.Join(t.TempDir(), "file")
 		args := []string{"sim", "replay", "6", "--effects", "50", "--instant", flag, path}

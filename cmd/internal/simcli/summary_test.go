@@ -7,10 +7,12 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/faults"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 )
 
 func TestAPassSaysWhatWasTested(t *testing.T) {
+	tier.Long(t)
 	args := []string{"sim", "run", "--seeds", "6..8", "--effects", "200"}
 	_, out, _ := nova(t, "", args...)
 	if !strings.HasPrefix(out, "PASS: every invariant held in 2 simulated clusters (seeds 6 to 7).\n") || strings.Count(out, "\n") > 30 ||

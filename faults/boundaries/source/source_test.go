@@ -10,6 +10,7 @@ import (
 	"testing/fstest"
 
 	"nova/faults/boundaries"
+	"nova/internal/testkit/tier"
 )
 
 const root = "../../.."
@@ -19,6 +20,7 @@ const root = "../../.."
 // Spec I2: Every step that sends an effect is a crash point with the name of the step, listed from
 // the source and not from what runs reached
 func TestListIsTheSource(t *testing.T) {
+	tier.Long(t)
 	list, err := Read(os.DirFS(root))
 	if err != nil {
 		t.Fatal(err)

@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 )
 
 func TestATenantsSuccessLeavesTheOperatorsHold(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		ctx, all, acme := c.t.Context(), Name{Basin: basin}, c.tenant("acme/")
 		c.fill(orders, "a")
@@ -38,6 +40,7 @@ func TestATenantsSuccessLeavesTheOperatorsHold(t *testing.T) {
 }
 
 func TestASuccessNamesTheTargetThatStaysClosed(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		acme, source := c.tenant("acme/"), Name{basin, "acme/orders"}
 		c.fill(source, "a")
@@ -63,6 +66,7 @@ func TestASuccessNamesTheTargetThatStaysClosed(t *testing.T) {
 }
 
 func TestAnAbortWithoutATimeGoesBySourceOrByTarget(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		c.fill(orders, "a")
 		c.interrupt(c.recovery(orders, result, c.remove(orders)))

@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -70,6 +71,7 @@ func (c *cluster) wantHolds(n int) []daemon.Held {
 }
 
 func TestSourceAndTargetHaveOneScope(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		ctx, events, acme := c.t.Context(), Name{basin, "events"}, c.tenant("acme/")
 		c.fill(events, "foreign")
@@ -112,6 +114,7 @@ func (c *cluster) loseLast(prefix string) (key string) {
 }
 
 func TestAShortRecoveryFails(t *testing.T) {
+	tier.Long(t)
 	for _, test := range []struct {
 		name, lost, left string
 		settles          time.Duration
@@ -140,6 +143,7 @@ func TestAShortRecoveryFails(t *testing.T) {
 }
 
 func TestAResultIsClosedUntilItIsWhole(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		ctx := c.t.Context()
 		c.fill(orders, "a b")
@@ -163,6 +167,7 @@ func TestAResultIsClosedUntilItIsWhole(t *testing.T) {
 }
 
 func TestABasinIsClosedUntilItIsWholeOrAborted(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		ctx, from := c.t.Context(), Name{Basin: "my-basin"}
 		must(c.t, c.api.CreateBasin(ctx, from.Basin, s2.BasinConfig{CreateStreamOnAppend: true}))
@@ -188,6 +193,7 @@ func TestABasinIsClosedUntilItIsWholeOrAborted(t *testing.T) {
 }
 
 func TestHoldsEndWithASuccessOrAnAbort(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		ctx, first, older := c.t.Context(), Name{basin, "first"}, Name{basin, "older"}
 		c.fill(orders, "a")
@@ -243,6 +249,7 @@ func (d smallDisk) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestARecoveryNeedsRoomAndWaitsForIt(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		body := strings.Repeat("x", 10_000)
 		c.fill(orders, body)

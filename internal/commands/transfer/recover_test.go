@@ -16,6 +16,7 @@ import (
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/front"
@@ -191,6 +192,7 @@ func (c *cluster) interrupt(a *attempt) {
 var orders, result = Name{basin, "orders"}, Name{basin, "result"}
 
 func TestASlowRecoveryKeepsItsSource(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		c.fill(orders, "a b")
 		time.Sleep(5 * time.Second) // They are rewritten.
@@ -212,6 +214,7 @@ func TestASlowRecoveryKeepsItsSource(t *testing.T) {
 }
 
 func TestAnInterruptedRecoveryResumesUntilItIsAbandoned(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		abandoned := Name{basin, "abandoned"}
 		c.fill(orders, "a b")
@@ -320,6 +323,7 @@ func TestARecoveryChangesNoStreamThatExists(t *testing.T) {
 }
 
 func TestATimeAfterTheMistakeIsNoSuccess(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		ctx := c.t.Context()
 		c.fill(orders, "a b")
@@ -352,6 +356,7 @@ func TestATimeAfterTheMistakeIsNoSuccess(t *testing.T) {
 }
 
 func TestEachStreamKeepsItsCipher(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(c *cluster) {
 		ctx, in := c.t.Context(), Name{Basin: "my-basin"}
 		must(c.t, c.api.CreateBasin(ctx, in.Basin, s2.BasinConfig{}))

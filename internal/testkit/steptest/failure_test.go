@@ -7,10 +7,13 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"nova/internal/testkit/tier"
 )
 
 // The first violation has an address in its message, and a second one and a deadlock follow it.
 func TestAFailureShrinksAndBeginsWithItsFirstViolation(t *testing.T) {
+	tier.Long(t)
 	const isChild = "NOVA_STEPTEST_FAILS"
 	if os.Getenv(isChild) != "" {
 		rapid.Check(t, Property(func(c *Case) {

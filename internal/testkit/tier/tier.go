@@ -1,5 +1,5 @@
 // Package tier says when a test runs. A test calls one of these functions as its first statement. A test
-// that calls none is quick: it takes a few processor seconds at most, and make test runs it.
+// that calls none is quick: it takes less than a processor second, and make test runs it.
 //
 // The variable NOVA_TEST_TIER selects one tier by its name in lower case, or "all". Without it, go test
 // leaves out the tiers Idle, Tools and Soak. The command run runs one tier of the whole module.
@@ -13,6 +13,9 @@ import (
 
 // Variable is the environment variable that selects a tier.
 const Variable = "NOVA_TEST_TIER"
+
+// Long marks a test that is like a quick one, but takes a processor second or more.
+func Long(t *testing.T) { t.Helper(); require(t, "long", true) }
 
 // Computing marks a test that computes for long, and gives the same result however slow the machine is.
 func Computing(t *testing.T) { t.Helper(); require(t, "computing", true) }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"nova/internal/testkit/tier"
 	"nova/prod/s2"
 )
 
@@ -40,6 +41,7 @@ func (m *metastore) ReadRevocation(context.Context) (int64, error) {
 }
 
 func TestManyTokensAreReadOnce(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		m := &metastore{rights: Rights{Grants: []Grant{{Basins: Set{Name: "nova-default"}, Streams: Set{"tenants/0123456789/", true}}}}}
 		cache, tokens, began := NewCache(m), make([]string, 100_000), time.Now()

@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 )
 
 // series is n rows with ascending keys, which are made when they are read.
@@ -119,6 +120,7 @@ func TestFiguresVisitABoundedNumberOfRows(t *testing.T) {
 }
 
 func TestSmallBasinsAreMeasuredInTurn(t *testing.T) {
+	tier.Long(t)
 	name := func(i int) string { return fmt.Sprintf("empty-%06d", i) }
 	empty := series{smallBasinReads + 10, func(i int) string { return keys.Basin(name(i)) }, ""}
 	meta := &table{series: append(basinOf("busy", 2*measuredStreams, 1, 1), empty)}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"nova/internal/testkit/tier"
 )
 
 // byHand has the files whose skipped test is a tool that needs a person's input.
@@ -19,6 +21,7 @@ var byHand = []string{
 
 // A test belongs to a job if CI runs its tier, and nothing but its tier switches it on.
 func TestEveryTestBelongsToAJob(t *testing.T) {
+	tier.Long(t)
 	t.Chdir("../../../..")
 	script, err := os.ReadFile(".ci/run")
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"nova/internal/testkit/tier"
 )
 
 // selection matches the packages of a command and its pattern for -run, unless that has a variable.
@@ -14,6 +16,7 @@ var selection = regexp.MustCompile(`((?:\./\S+ )+)[^'\n]*-run '([^']+)'`)
 
 // Go passes a run whose pattern selects no test, and some of these commands run only once a release.
 func TestEveryStepSelectsATest(t *testing.T) {
+	tier.Long(t)
 	t.Chdir("../../../..")
 	var tests []test
 	if err := walk(".", func(path string, file *ast.File) { tests = append(tests, testsOf(path, file)...) }); err != nil {
@@ -39,6 +42,7 @@ func TestEveryStepSelectsATest(t *testing.T) {
 
 // .ci/search finds the tests that use rapid by this rule.
 func TestRapidIsCalledByATestOrItsNamesake(t *testing.T) {
+	tier.Long(t)
 	err := walk("../../../..", func(path string, file *ast.File) {
 		for _, decl := range file.Decls {
 			f, ok := decl.(*ast.FuncDecl)

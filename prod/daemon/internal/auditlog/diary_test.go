@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 )
 
 // notebook is a metastore in memory, of which a diary needs little.
@@ -68,6 +69,7 @@ func TestDeletionsAreJoined(t *testing.T) {
 // However much is deleted, a diary has its bound of rows, and the newest entries are in it. An
 // auditor that starts again goes on after the last page.
 func TestADiaryIsBounded(t *testing.T) {
+	tier.Long(t)
 	n := &notebook{map[string]string{}}
 	begin := func() *Diary {
 		return &Diary{auditor: "a", meta: n, now: func() core.Ms { return core.Ms(time.Now().UnixMilli()) }, log: slog.New(slog.DiscardHandler)}

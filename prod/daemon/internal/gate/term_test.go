@@ -17,6 +17,7 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 	"nova/prod/exec"
 )
 
@@ -81,6 +82,7 @@ func upTo(seed uint64) func(time.Duration) time.Duration {
 // Two processes on an etcd and two on its copy each send a change. The copy may be made while a
 // process of the original takes its term.
 func TestOnlyOneOfTwoCopiesAcknowledges(t *testing.T) {
+	tier.Long(t)
 	wins := map[string]int{}
 	for seed := range uint64(400) {
 		withGate(t, format.Format2, nil, func(r *rig) {
