@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"nova/core/keys"
 	"nova/prod/client"
+	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
@@ -70,6 +72,62 @@ func TestWhatWasCopiedCanBeKeptOnceItsSourceIsGone(t *testing.T) {
 			c.fill(Name{copied.Basin, "new"}, "a")
 		})
 	}
+}
+
+func TestABasinWithoutAClosedStreamOpensOnceItsSourceIsGone(t *testing.T) {
+	for _, test := range []struct {
+		killedAt string
+		earlier  time.Duration // than the time of the first run
+	}{{"PATCH /v1/basins/", 0}, {"POST /v1/streams", time.Hour}} {
+		inBubble(t, func(c *cluster) {
+			from, to := Name{Basin: basin}, Name{Basin: "other-basin"}
+			c.fill(orders, "a")
+			at := c.remove(orders)
+			ctx, kill := context.WithCancel(c.t.Context())
+			defer kill()
+			first := c.recovery(from, to, at)
+			first.before = func(r *http.Request) error {
+				if strings.HasPrefix(r.Method+" "+r.URL.Path, test.killedAt) {
+					kill()
+				}
+				return ctx.Err()
+			}
+			if err := first.run(ctx); !errors.As(err, new(*Unfinished)) {
+				c.t.Fatalf("the interrupted recovery ends with %v", err)
+			}
+			time.Sleep(3 * c.window)
+			for _, acceptsLoss := range []bool{false, true} {
+				wrong := c.recovery(from, to, at.Add(-time.Hour))
+				wrong.AcceptLoss = acceptsLoss
+				if err := wrong.run(c.t.Context()); err == nil || errors.Is(err, ErrLeftClosed) {
+					c.t.Errorf("while the hold keeps the source, a wrong time ends with %v", err)
+				}
+			}
+			time.Sleep(2 * time.Minute)
+			a := c.recovery(from, to, at.Add(-test.earlier))
+			if err := a.run(c.t.Context()); !errors.Is(err, ErrLeftClosed) {
+				c.t.Errorf("after the hold it ends with %v", err)
+			}
+			a.AcceptLoss = true
+			if err := a.run(c.t.Context()); err != nil || !a.Partial || !a.says("given up") {
+				c.t.Fatalf("accepting the loss ends with %v, and has said %q", err, a.said)
+			}
+			must(c.t, c.clientWith("").Stream(to.Basin, "new").Create(c.t.Context(), s2.StreamConfig{}))
+		})
+	}
+}
+
+func TestAWrongTimeAsksABoundedNumberOfStreams(t *testing.T) {
+	inBubble(t, func(c *cluster) {
+		for i := range mostSearched + 20 {
+			c.fill(Name{basin, fmt.Sprint("s", i)}, "")
+		}
+		a, requests := c.recovery(Name{Basin: basin}, Name{Basin: basin}, time.Now().Add(-time.Hour)), 0
+		a.before = func(*http.Request) error { requests++; return nil }
+		if err := a.run(c.t.Context()); !errors.As(err, new(*daemon.OutsideError)) || errors.Is(err, ErrLeftClosed) || requests > mostSearched+5 {
+			c.t.Errorf("after %d requests it ends with %v", requests, err)
+		}
+	})
 }
 
 func TestALostSlotConcernsOnlyTheStreamsThatMayEndInIt(t *testing.T) {
