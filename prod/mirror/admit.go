@@ -54,7 +54,7 @@ func (c *copier) prepare(ctx context.Context, m format.Membership, probe targetP
 		return err
 	}
 	if i := slices.IndexFunc(found, func(other format.Cluster) bool { return other.ID != m.ID }); i >= 0 {
-		return fmt.Errorf("%s is left as it is, because it holds another cluster, %s: copy to an empty place", c.place, found[i])
+		return fmt.Errorf("%s is left as it is, because it holds another cluster, %s: copy to an empty place", Shown(c.place), found[i])
 	}
 	if len(found) == 0 {
 		if err := c.checkNew(); err != nil {
@@ -70,7 +70,7 @@ func (c *copier) prepare(ctx context.Context, m format.Membership, probe targetP
 	case len(found) == 0:
 		return c.to.retry(ctx, 0, func(ctx context.Context) error { return c.to.WriteClusterIn(ctx, m.Cluster, m.Format()) })
 	case found[0] != m.Cluster:
-		c.Log.Warn("the object that names the copy's cluster is missing or damaged, and is written again", "in", c.place)
+		c.Log.Warn("the object that names the copy's cluster is missing or damaged, and is written again", "in", Shown(c.place))
 		if err := c.to.retry(ctx, 0, func(ctx context.Context) error { return c.to.RewriteCluster(ctx, m.Cluster, m.Format()) }); err != nil {
 			return err
 		}
@@ -87,10 +87,10 @@ func (c *copier) checkNew() error {
 	case earlier.To == "":
 	case c.AcceptLoss || c.history.failureOf(c.place).Full:
 		c.vanished.Do(func() {
-			c.Log.Warn("the earlier copy has vanished, and a new one is begun", "in", c.place, "made", instant(earlier.Began))
+			c.Log.Warn("the earlier copy has vanished, and a new one is begun", "in", Shown(c.place), "made", instant(earlier.Began))
 		})
 	default:
-		return fmt.Errorf("nothing is copied, because the copy of %s has vanished from %s: is its disk mounted, and its address right? To begin a new copy there, give --accept-loss once, which gives up the earlier copy", instant(earlier.Began), c.place)
+		return fmt.Errorf("nothing is copied, because the copy of %s has vanished from %s: is its disk mounted, and its address right? To begin a new copy there, give --accept-loss once, which gives up the earlier copy", instant(earlier.Began), Shown(c.place))
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (c *copier) admit(ctx context.Context) (t *target, present, runs []core.Ite
 		}
 		// Objects without a state are a copy only if the last run to this place has written them.
 		if state := mirror.Rebuild(present, generations); c.rebuilt || !state.InUse(present) && state.Pending.Rank() >= last.Began {
-			c.Log.Warn("the list of the copy's objects is missing or damaged, so all of them are read back", "in", c.place)
+			c.Log.Warn("the list of the copy's objects is missing or damaged, so all of them are read back", "in", Shown(c.place))
 			t.state, c.rebuilt = state, true
 		}
 	}
@@ -138,14 +138,14 @@ func (c *copier) checkTarget(ctx context.Context, t *target, present, runs []cor
 		if _, err := t.checkOwn(ctx); t.isCopy() && err != nil {
 			return err
 		}
-		return fmt.Errorf("%s is left as it is, because %w", c.place, refused)
+		return fmt.Errorf("%s is left as it is, because %w", Shown(c.place), refused)
 	}
 	if t.number == 0 && !c.rebuilt {
 		return c.checkNew()
 	}
 	if last := c.history.lastTo(c.place); t.state.Whole != "" && t.state.Whole.Began() < last.Began {
 		c.vanished.Do(func() {
-			c.Log.Warn("the target has an older copy than the last run has left there: is the right disk mounted?", "in", c.place, "made", instant(t.state.Whole.Began()))
+			c.Log.Warn("the target has an older copy than the last run has left there: is the right disk mounted?", "in", Shown(c.place), "made", instant(t.state.Whole.Began()))
 		})
 	}
 	return nil

@@ -103,7 +103,7 @@ func (c *copier) readBack(ctx context.Context, t *target, run mirror.Run, presen
 		return nil, errChanged
 	}
 	if len(again) > 0 {
-		c.Log.Warn("objects of the copy are damaged, and are copied again: check its disk", "in", t.Place(), "objects", len(again))
+		c.Log.Warn("objects of the copy are damaged, and are copied again: check its disk", "in", Shown(t.Place()), "objects", len(again))
 	}
 	c.Mended = max(c.Mended, len(again))
 	return slices.DeleteFunc(present, func(item core.Item) bool { return again[item.Key] }), nil
@@ -161,7 +161,7 @@ func Verify(ctx context.Context, in s3store.Config, name core.Store, o VerifyOpt
 		} else if err != nil {
 			return Verdict{}, err
 		} else if !t.isCopy() {
-			return Verdict{}, fmt.Errorf("%s: %w", s.Place(), ErrNoCopy)
+			return Verdict{}, fmt.Errorf("%s: %w", Shown(s.Place()), ErrNoCopy)
 		}
 		v, err := t.verify(ctx, in.Cluster, o)
 		if err != nil || v.OK {

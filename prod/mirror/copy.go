@@ -104,7 +104,7 @@ func (c *copier) recorded(ctx context.Context, work func(format.Membership) erro
 	if err != nil {
 		return Result{}, err
 	} else if source.isCopy() {
-		return Result{}, fmt.Errorf("%s is itself a copy: any tool can copy its files", c.from.Place())
+		return Result{}, fmt.Errorf("%s is itself a copy: any tool can copy its files", Shown(c.from.Place()))
 	}
 	c.wasCopy = mirror.Has(source.signs, mirror.TakenKey)
 	var m format.Membership
@@ -171,7 +171,7 @@ func (c *copier) run(ctx context.Context) error {
 	}
 	addedBefore := c.addedBytes.Load()
 	if err := c.transfer(ctx, t, &plan); isFull(err) {
-		return &lackOfRoom{c.place, bytesOf(plan.Add, plan.Last) - (c.addedBytes.Load() - addedBefore), plan.Bytes, bytesOf(earlier.Among(present)), err}
+		return &lackOfRoom{Shown(c.place), bytesOf(plan.Add, plan.Last) - (c.addedBytes.Load() - addedBefore), plan.Bytes, bytesOf(earlier.Among(present)), err}
 	} else if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (c *copier) run(ctx context.Context) error {
 		Objects: len(plan.After.Objects), Bytes: plan.Bytes,
 	}
 	if c.Done.SameDisk {
-		c.Log.Warn("the copy is on the server's own file system, or in its own bucket, and would be lost with it: is the other disk mounted?", "in", c.place)
+		c.Log.Warn("the copy is on the server's own file system, or in its own bucket, and would be lost with it: is the other disk mounted?", "in", Shown(c.place))
 	}
 	c.Removed = len(plan.Remove)
 	return errors.Join(createSealed(ctx, c.from, mirror.DonePrefix+string(run), c.Done), c.forget(ctx, earlier.Whole), c.forgetFailures(ctx, ""),

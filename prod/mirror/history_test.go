@@ -1,6 +1,9 @@
 package mirror
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestACopyElsewhereEndsOnlyTheFailureOfATargetThatMayBeMistyped(t *testing.T) {
 	at := now()
@@ -15,5 +18,13 @@ func TestACopyElsewhereEndsOnlyTheFailureOfATargetThatMayBeMistyped(t *testing.T
 		if got := h.stands(f); got != want {
 			t.Errorf("%+v stands: %t, want %t", f, got, want)
 		}
+	}
+}
+
+func TestAVanishedCopyIsNamedAsCommandsTakeIt(t *testing.T) {
+	const place = "directory /kept/objects"
+	c := copier{place: place, history: History{Copies: []Done{{To: place}}}}
+	if err := c.checkNew(); err == nil || !strings.Contains(err.Error(), "from directory /kept:") {
+		t.Error(err)
 	}
 }

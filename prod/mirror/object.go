@@ -162,7 +162,7 @@ func (t *target) put(ctx context.Context, o *object) error {
 	}
 	same, err := t.holds(ctx, o)
 	if !same && err == nil {
-		err = fmt.Errorf("%s does not return %s as it was just written: check its disk, or copy to an empty place", t.Place(), o.Key)
+		err = fmt.Errorf("%s does not return %s as it was just written: check its disk, or copy to an empty place", Shown(t.Place()), o.Key)
 	}
 	return err
 }

@@ -55,9 +55,9 @@ func Take(ctx context.Context, s *s3store.Store, acceptLoss bool) error {
 	if _, err := t.checkOwn(ctx); err != nil {
 		return err
 	} else if lacking > 0 && !acceptLoss {
-		return fmt.Errorf("the copy in %s lacks all or part of %s that it had when it was made: %s", s.Place(), human.Count(lacking, "object"), mendOrAccept)
+		return fmt.Errorf("the copy in %s lacks all or part of %s that it had when it was made: %s", Shown(s.Place()), human.Count(lacking, "object"), mendOrAccept)
 	} else if len(damaged) > 0 {
-		return fmt.Errorf("the copy in %s has %s, such as %s: %s", s.Place(), human.Count(len(damaged), "damaged object"), damaged[0], mendOrAccept)
+		return fmt.Errorf("the copy in %s has %s, such as %s: %s", Shown(s.Place()), human.Count(len(damaged), "damaged object"), damaged[0], mendOrAccept)
 	}
 	if err := t.advance(ctx, closed); err != nil {
 		return err

@@ -55,7 +55,7 @@ func (t *target) isCopy() bool { return t.number > 0 && !t.state.InUse(t.signs) 
 // checkOwn fails once another process has written a state.
 func (t *target) checkOwn(ctx context.Context) (listed []core.Item, err error) {
 	if listed, err = t.listOwn(ctx, mirror.Prefix); err == nil && (mirror.NewestState(listed) != t.number || mirror.IsMarkedInUse(listed)) {
-		err = fmt.Errorf("%s: %w", t.Place(), errOvertaken)
+		err = fmt.Errorf("%s: %w", Shown(t.Place()), errOvertaken)
 	}
 	return listed, err
 }
@@ -84,7 +84,7 @@ func (t *target) advance(ctx context.Context, next mirror.State) error {
 		if stored, err := t.unseal(ctx, listed, key); err != nil && !errors.Is(err, errGone) {
 			return err
 		} else if stored != string(val) {
-			return fmt.Errorf("%s: %w", t.Place(), errOvertaken)
+			return fmt.Errorf("%s: %w", Shown(t.Place()), errOvertaken)
 		}
 	}
 	return t.delete(ctx, slices.DeleteFunc(keysUnder(listed, mirror.StatesPrefix), func(state string) bool { return state == key })...)
