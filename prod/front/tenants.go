@@ -24,7 +24,7 @@ func (h *handler) counted(serve route) route {
 		if err != nil {
 			return err
 		}
-		kind := rights.KindOf(r.Method)
+		kind := rights.KindOf()
 		if err := h.Tenants.Open(rights.Tenant, kind); err != nil {
 			return h.refuseUnread(w, r, err)
 		}

@@ -18,6 +18,10 @@ type behindProxy struct{ http.Handler }
 func (p behindProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.RemoteAddr = "proxy:1"
 	r.Header.Add("X-Forwarded-For", "192.0.2.7")
+	if r.URL.Path == "/v1/trim" { // It passes on what the client claims.
+		r.Header.Set("Nova-Forwarded", "1")
+		r.Header.Set("Nova-Client", "192.0.2.8:1")
+	}
 	p.Handler.ServeHTTP(w, r)
 }
 
@@ -34,6 +38,7 @@ func TestAnAuditLineNamesTheClientAndTheSettings(t *testing.T) {
 		const direct = `from=proxy:1 forwarded_for=192.0.2.7`
 		for _, c := range []struct{ request, body, logged string }{
 			{"POST /streams/a/records", trimFirst, `op=trim .* from=proxy:1 via=127\S+ forwarded_for=192.0.2.7\n`},
+			{"POST /trim?bucket=" + basinName + "&name=a&before=0", "", `op=trim .* ` + direct},
 			{"PATCH /streams/a", `{"retention_policy":{"age":222}}`, direct + ` was=.*:111}.* config=.*:222}`},
 			{"PUT /streams/a", `{"retention_policy":{"age":333}}`, direct + ` was=.*:222}.* config=.*:333}`},
 			{"PATCH /basins/" + basinName, `{"create_stream_on_read":true}`, `was=.*on_read..:false.* config=.*on_read..:true`},

@@ -21,6 +21,9 @@ const ClientHeader = "Nova-Client"
 // longestForwardedFor is how much of X-Forwarded-For is logged. Proxies add to its end.
 const longestForwardedFor = 256
 
+// longestClient is how much of ClientHeader is logged. An IPv6 address with a zone and a port fits.
+const longestClient = 80
+
 // Audit logs who has made a change. It leaves out a refusal, but not a failure after which the change may be made.
 func (r Rights) Audit(log *slog.Logger, request *http.Request, op s2.Op, err error, what ...slog.Attr) {
 	r.AuditWith(log, request, op, err, what, nil)
@@ -46,7 +49,7 @@ func (r Rights) AuditWith(log *slog.Logger, request *http.Request, op s2.Op, err
 func origin(r *http.Request) []slog.Attr {
 	all := []slog.Attr{slog.String("from", r.RemoteAddr)}
 	if client := r.Header.Get(ClientHeader); client != "" && r.Header.Get(roster.SenderHeader) != "" {
-		all = []slog.Attr{slog.String("from", client), slog.String("via", r.RemoteAddr)}
+		all = []slog.Attr{slog.String("from", client[:min(len(client), longestClient)]), slog.String("via", r.RemoteAddr)}
 	}
 	if chain := strings.Join(r.Header.Values("X-Forwarded-For"), ", "); chain != "" {
 		all = append(all, slog.String("forwarded_for", chain[max(0, len(chain)-longestForwardedFor):]))

@@ -2,7 +2,6 @@
 package access
 
 import (
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -101,13 +100,13 @@ var readOps = func() Ops {
 	return OpsOf(s2.Scope{OpGroups: &s2.OpGroups{Account: read, Basin: read, Stream: read}}.Allowed()...)
 }()
 
-// KindOf returns how a request counts that is no read of records. The writes of a token that may only read
-// count as reads, because some of them stay open until their body has come.
-func (r Rights) KindOf(method string) tenant.Kind {
-	if method == http.MethodGet || r.Holds(Grant{Ops: ^readOps}) {
+// KindOf returns how a request counts that is no read of records. It goes by the token alone, because even a
+// write that will be refused may stay open until its body has come.
+func (r Rights) KindOf() tenant.Kind {
+	if r.Holds(Grant{Ops: ^readOps}) {
 		return tenant.Other
 	}
-	return tenant.Read
+	return tenant.OfReader
 }
 
 // Check refuses unless one of the operations is allowed on a stream. An empty name is not checked:

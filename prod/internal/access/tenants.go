@@ -65,7 +65,7 @@ func newLimitError(id tenant.ID, r tenant.Refusal) error {
 	code, advice := s2.CodeRateLimited, "try again later"
 	switch r.Limit {
 	case tenant.OpenRequests:
-		advice = "end a request of the same kind (reads count apart from all others), and try again"
+		advice = "end a request of the same kind (readers count apart from writers), and try again"
 	case tenant.StoredBytes:
 		code, advice = s2.CodeQuotaExhausted, "delete or trim streams"
 	case tenant.BytesPerSecond, tenant.StreamsPerMinute:
@@ -125,10 +125,10 @@ func (t *Tenants) Append(id *tenant.ID, b tenant.Batch) error {
 func (t *Tenants) Pace(ctx context.Context, id tenant.ID, body *tenant.Body) error {
 	var debt core.Ms
 	t.locked(func() { debt = t.accounts.BeginWait(id, body, t.now()) })
-	defer t.locked(func() { t.accounts.EndWait(id) })
 	if debt == 0 {
 		return nil
 	}
+	defer t.locked(func() { t.accounts.EndWait(id) })
 	return wait.Sleep(ctx, time.Duration(debt)*time.Millisecond)
 }
 

@@ -42,7 +42,7 @@ type Accounts struct {
 type account struct {
 	id    ID
 	place *list.Element
-	open  [2]int64 // by Kind
+	open  [3]int64 // by Kind
 	used  core.Ms
 
 	bytes, streams, refusals bucket
@@ -109,7 +109,7 @@ func (all *Accounts) makeIdle(a *account) {
 
 func (a *account) isInsistent() bool { return a.refusals.wait(a.used, quickRefusals, second) > 0 }
 
-func (a *account) allOpen() int64 { return a.open[Other] + a.open[Read] }
+func (a *account) allOpen() int64 { return a.open[Other] + a.open[Read] + a.open[OfReader] }
 
 func (all *Accounts) refuse(a *account, limit Limit, retryIn core.Ms) *Refusal {
 	r := &Refusal{Limit: limit, Value: PerLimit(all.Limits).Of(limit), RetryIn: retryIn, Insistent: a.isInsistent()}

@@ -173,14 +173,17 @@ func (all *Accounts) portion() int64 {
 	return all.Limits.BytesPerSecond / portionPart
 }
 
-// BeginWait returns how long a body must wait before its next portion. It counts as waiting until EndWait.
-// Its request is open meanwhile.
+// BeginWait returns how long a body must wait before its next portion. Unless that is 0, it counts as
+// waiting until EndWait. Its request is open meanwhile.
 func (all *Accounts) BeginWait(id ID, body *Body, now core.Ms) core.Ms {
 	a := all.touch(id, now)
-	a.waiting++
 	body.portion = all.portion()
-	return all.debt(a)
+	debt := all.debt(a)
+	if debt > 0 {
+		a.waiting++
+	}
+	return debt
 }
 
-// EndWait ends what BeginWait has begun.
+// EndWait ends a wait that BeginWait has asked for.
 func (all *Accounts) EndWait(id ID) { all.byID[id].waiting-- }

@@ -52,10 +52,11 @@ func TestConcurrentProducersNeverUseUpTheirTries(t *testing.T) {
 				t.Fatalf("a batch passes after %d bytes in %d ms", total, now)
 			}
 			total, s.tries, s.passed, s.due = total+s.batch.Bytes, 0, s.passed+1, now+s.pause+1
-			s.waits = s == lines && s.batch.Of.MustWait()
-			if s.waits {
-				s.due += all.BeginWait(alice, s.batch.Of, now)
+			var wait core.Ms
+			if s == lines && s.batch.Of.MustWait() {
+				wait = all.BeginWait(alice, s.batch.Of, now)
 			}
+			s.waits, s.due = wait > 0, s.due+wait
 		}
 		if total < rate*int64(length/second)*9/10 || int64(lines.passed)*lines.batch.Bytes < total/20 {
 			t.Errorf("%d bytes have passed, with %d batches of lines", total, lines.passed)
@@ -127,5 +128,17 @@ func TestShortBodiesCannotPassTheRateByTheirFirstLine(t *testing.T) {
 	}
 	if total < 10<<20 || total > 12<<20 {
 		t.Errorf("%d bytes have passed in ten seconds", total)
+	}
+}
+
+func TestBodiesWithoutADebtKeepNoneOut(t *testing.T) {
+	for _, rate := range []int64{0, 1 << 20} {
+		all := Accounts{Limits: Limits{BytesPerSecond: rate}}
+		for i := range 2 * maxWaiting {
+			body := &Body{}
+			if refusal := all.Append(alice, Batch{Bytes: 10, Of: body}, 0); refusal != nil || all.BeginWait(alice, body, 0) != 0 {
+				t.Fatalf("at the rate %d, body %d waits or gets %+v", rate, i, refusal)
+			}
+		}
 	}
 }

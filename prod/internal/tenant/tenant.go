@@ -69,12 +69,13 @@ type Totals struct {
 	Refused PerLimit `json:"refused"`
 }
 
-// Kind is one of the two counts of open requests. With a single count, a stream's viewers could lock out its publisher.
+// Kind is one of the counts of open requests. With a single count, a stream's viewers could lock out its publisher.
 type Kind int
 
 const (
-	Other Kind = iota
-	Read
+	Other    Kind = iota
+	Read          // of records
+	OfReader      // any other request of a token that may only read
 )
 
 // Limit is the name of one of the Limits, as the flag has it.

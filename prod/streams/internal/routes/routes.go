@@ -46,7 +46,7 @@ var routes = map[string]route{
 func counted(serve route) route {
 	return func(h *handler, w http.ResponseWriter, r *http.Request) error {
 		rights, err := h.authenticate(r)
-		kind := rights.KindOf(r.Method)
+		kind := rights.KindOf()
 		if err == nil {
 			err = h.config.Tenants.Open(rights.Tenant, kind)
 		}
@@ -72,6 +72,7 @@ func New(config front.Config, session *daemon.Session) http.Handler {
 			h.today.ServeHTTP(w, r)
 			return
 		}
+		r.Header.Del(access.ClientHeader) // No server forwards these routes, and their senders are not checked.
 		w.Header().Set("Cache-Control", "no-store")
 		r.Pattern = r.Method + " " + r.URL.Path // Metrics are labelled with it.
 		if _, token, ok := r.BasicAuth(); ok {  // Old clients know no tokens, but send the password of their URL.
