@@ -41,6 +41,7 @@ func (c client) found() string {
 // testTheNextStart holds that a running process finds each change that Open refuses, and its remedy.
 func testTheNextStart(t *testing.T, s *pgtest.Server, config Config) {
 	c := openIdle(t, config)
+	c.db.background.Go(c.db.sendWrites)
 	for _, change := range []struct{ says, do, undo string }{
 		{"authentication failed", "ALTER USER nova PASSWORD 'other'", "ALTER USER nova PASSWORD '" + pgtest.Password + "'"},
 		{"not permitted to log in", "ALTER USER nova NOLOGIN", "ALTER USER nova LOGIN"},
@@ -53,10 +54,16 @@ func testTheNextStart(t *testing.T, s *pgtest.Server, config Config) {
 		_ = refused(t, config, change.says)
 		found := c.found()
 		equal(t, fmt.Sprintf("%q in %q", change.says, found), strings.Contains(found, change.says), true)
-		equal(t, "rows meanwhile", c.rows(0), "")
+		c.txn(core.OK, core.Put("during", change.says))
+		equal(t, "rows meanwhile", c.rows(0), "during="+change.says)
 		s.SQL(change.undo)
 		await(t, "the problem ends", func() bool { return c.found() == "<nil>" })
 	}
+
+	s.SQL("ALTER USER nova SET default_transaction_read_only = on")
+	defer s.SQL("ALTER USER nova RESET ALL")
+	c.db.checkStart()
+	c.txn(core.OK, core.Put("during", "read-only"))
 }
 
 func testAGivenUpWriteIsNotSent(t *testing.T, s *pgtest.Server, config Config) {

@@ -222,9 +222,9 @@ func (c *Config) explainLogin(err error) error {
 		}
 		return fmt.Errorf("%s: remove it from the URL", cause)
 	case code == codeTooMany:
-		return refusal{fmt.Errorf("%s: close other sessions, or raise max_connections or the connection limit", cause), true}
+		return refusal{fmt.Errorf("%s: close other sessions, or raise max_connections or the connection limit", cause), noneFree}
 	case code != "" && !strings.HasPrefix(code, classRestarting):
-		return refusal{fmt.Errorf("%s: check the server, and any pooler in front of it", cause), true}
+		return refusal{fmt.Errorf("%s: check the server, and any pooler in front of it", cause), likelyOutage}
 	case strings.Contains(cause, "x509:") || strings.Contains(cause, "tls:") || strings.Contains(cause, "refused TLS"):
 		return fmt.Errorf("%s: check sslmode, sslrootcert and the server's certificate", cause)
 	}

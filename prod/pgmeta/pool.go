@@ -14,6 +14,9 @@ import (
 // idleFor is how long an unused connection is kept: less than load balancers allow.
 const idleFor = 45 * time.Second
 
+// fewestKept is the number of connections that a server needs under a light load.
+const fewestKept = 3
+
 // probeWithin is how long a suspect connection has to show that it works.
 const probeWithin = 500 * time.Millisecond
 
@@ -33,6 +36,7 @@ type pool struct {
 
 	refused      error // the last refusal, while retry runs
 	refusedSince time.Time
+	refusals     int             // since then
 	waiting      [2][]chan *conn // by priority; only while refused is set, nothing is idle, and something is busy
 }
 
@@ -82,12 +86,12 @@ func (p *pool) take(ctx context.Context, rank priority) (*conn, error) {
 func (p *pool) request(rank priority) (c *conn, turn chan *conn, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.refused == nil && len(p.idle) > 0 && time.Since(p.idle[0].used) > idleFor {
+	for !p.keepsAll() && len(p.idle) > 0 && time.Since(p.idle[0].used) > idleFor {
 		p.idle[0].close()
 		p.idle = p.idle[1:]
 	}
 	switch last := len(p.idle) - 1; {
-	case last >= 0 && p.refused == nil:
+	case last >= 0 && !p.keepsAll():
 		c, p.idle = p.idle[last], p.idle[:last]
 	case last >= 0: // None can be replaced, so all are kept in use.
 		c, p.idle = p.idle[0], p.idle[1:]
@@ -101,6 +105,12 @@ func (p *pool) request(rank priority) (c *conn, turn chan *conn, err error) {
 	}
 	p.busy++
 	return c, nil, nil
+}
+
+// keepsAll reports whether unused connections must stay open. During a temporary refusal only a few do,
+// because the others may be its cause. The caller holds mu.
+func (p *pool) keepsAll() bool {
+	return p.refused != nil && (!isTemporary(p.refused) || len(p.idle)+p.busy <= fewestKept)
 }
 
 // give takes a connection back. If it is broken, the idle ones are probed before their next use, since
@@ -130,6 +140,17 @@ func (p *pool) give(c *conn) {
 	for _, other := range p.idle {
 		other.suspect = true
 	}
+	if p.busy == 0 {
+		p.endTurns()
+	}
+}
+
+// discard closes a connection instead of taking it back. Unlike a broken one, it says nothing of the others.
+func (p *pool) discard(c *conn) {
+	c.close()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.busy--
 	if p.busy == 0 {
 		p.endTurns()
 	}

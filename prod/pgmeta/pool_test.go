@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -70,7 +71,11 @@ func (s *simulatedServer) login(ctx context.Context) (*conn, error) {
 		if s.refusedAt.IsZero() {
 			s.refusedAt = time.Now()
 		}
-		return nil, refusal{error: s.config.explainLogin(&pgconn.PgError{Code: condition, Message: "refused"})}
+		err := s.config.explainLogin(&pgconn.PgError{Code: condition, Message: "refused"})
+		if !isRefusal(err) {
+			err = refusal{error: err}
+		}
+		return nil, err
 	}
 	s.refusedAt, s.retries = time.Time{}, nil
 	if condition != works {
@@ -148,7 +153,7 @@ func TestSeedsOfLogins(t *testing.T) {
 		c.Step("call", 8, call)
 		c.Pauses(6, time.Millisecond, 20*time.Millisecond, time.Second, 10*time.Second, time.Minute)
 		c.Step("server", 2, func() {
-			s.set(steptest.Pick(c, "condition", works, codePassword, works, codePassword, isDown, hangs), steptest.Pick(c, "limit", 100, 3, 1, 0))
+			s.set(steptest.Pick(c, "condition", works, codePassword, works, codeProtocol, isDown, hangs), steptest.Pick(c, "limit", 100, 5, 3, 1, 0))
 		})
 		c.Run(func() {
 			s.mu.Lock()
@@ -173,33 +178,97 @@ func (s *simulatedServer) take(t *testing.T) *conn {
 	return c
 }
 
-func TestARefusedPasswordIsReportedAndRetriedWithBackoff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSimulatedServer(t.Context())
-		s.set(codePassword, 100)
-		var served sync.WaitGroup
-		for range 16 { // all lanes, and the renewals of four sessions
-			served.Go(func() {
-				c, err := s.pool.take(t.Context(), ordinary)
-				for ; err != nil; c, err = s.pool.take(t.Context(), ordinary) {
-					time.Sleep(reconnectPause)
+func TestARefusalIsReportedAndRetriedWithBackoff(t *testing.T) {
+	const allCalls = 16 // all lanes, and the renewals of four sessions
+	for _, c := range []struct {
+		code         string
+		calls        int
+		lasts, pause time.Duration
+	}{
+		{codePassword, allCalls, loginWindow, longestPause},
+		{codeTooMany, allCalls, loginWindow, longestPause},
+		{codeProtocol, allCalls, 2 * loginWindow, outagePause},
+		{codeProtocol, 1, loginWindow / 2, outagePause},
+		{codeProtocol, 1, 2 * loginWindow, outagePause},
+	} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSimulatedServer(t.Context())
+				s.set(c.code, 100)
+				var served sync.WaitGroup
+				for range c.calls {
+					served.Go(s.callUntilServed)
 				}
-				s.pool.give(c)
-			})
-		}
-		time.Sleep(refusedFor / 2)
-		equal(t, "the problem after a short refusal", s.StartProblem(), nil)
-		time.Sleep(30*time.Second - refusedFor/2)
-		synctest.Wait()
-		equal(t, fmt.Sprint(len(s.logins), " logins in 30 seconds are at most 30"), len(s.logins) <= 30, true)
-		equal(t, "the problem is the refusal", isRefusal(s.StartProblem()), true)
+				time.Sleep(refusedFor / 2)
+				equal(t, "the problem after a short refusal", s.StartProblem(), nil)
+				time.Sleep(c.lasts - refusedFor/2)
+				problem := s.StartProblem()
+				equal(t, "the problem is the refusal", isRefusal(problem), true)
+				equal(t, "it has advice on passwords", strings.Contains(problem.Error(), "Files are read again"), c.code == codePassword)
 
-		s.set(works, 100)
-		mended := time.Now()
-		served.Wait()
-		equal(t, fmt.Sprint("all are served after ", time.Since(mended), ", within four seconds"), time.Since(mended) < 4*time.Second, true)
-		equal(t, "the problem after its remedy", s.StartProblem(), nil)
-	})
+				s.set(works, 100)
+				mended, logins := time.Now(), s.loginTimes()
+				for i := mostLogins; i < len(logins); i++ {
+					equal(t, "30 seconds have at most 30 logins", logins[i].Sub(logins[i-mostLogins]) > loginWindow, true)
+				}
+				pause := logins[len(logins)-1].Sub(logins[len(logins)-2])
+				equal(t, fmt.Sprint("a pause of ", pause, " is about ", c.pause), (pause-c.pause).Abs() < c.pause/8, true)
+				served.Wait()
+				equal(t, fmt.Sprint("all are served soon, after ", time.Since(mended)), time.Since(mended) < c.pause*12/10+reconnectPause, true)
+				equal(t, "the problem after its remedy", s.StartProblem(), nil)
+			})
+		})
+	}
+}
+
+func (s *simulatedServer) callUntilServed() {
+	for s.life.Err() == nil {
+		if c, err := s.pool.take(s.life, ordinary); err == nil {
+			c.used = time.Now()
+			s.pool.give(c)
+			return
+		}
+		_ = wait.Sleep(s.life, reconnectPause) // The loop notices the end.
+	}
+}
+
+func (s *simulatedServer) loginTimes() []time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.logins)
+}
+
+func TestABurstDoesNotKeepAllConnections(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		condition   string
+		limit, want int
+	}{
+		{"the pool has used up the limit", works, 10, 1},
+		{"others have used it up", works, 0, fewestKept},
+		{"the password is stale", codePassword, 10, 10},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSimulatedServer(t.Context())
+			var burst []*conn
+			for range 10 {
+				burst = append(burst, s.take(t))
+			}
+			s.set(c.condition, c.limit)
+			go s.callUntilServed()
+			time.Sleep(time.Second)
+			for _, held := range burst {
+				s.pool.give(held)
+			}
+			for range 3 * idleFor / upkeepEvery {
+				time.Sleep(upkeepEvery)
+				s.callUntilServed()
+			}
+			synctest.Wait()
+			equal(t, "connections if "+c.name, len(s.open), c.want)
+			equal(t, "a problem if "+c.name, s.StartProblem() != nil, c.want > 1)
+		})
+	}
 }
 
 func TestRenewalsGetTheFirstFreeConnection(t *testing.T) {

@@ -29,7 +29,8 @@ func (d *Database) watch() {
 }
 
 // checkStart repeats the checks of Open on a new connection. The open ones have the password, the
-// certificates and the role's settings of their own time, and may last for months.
+// certificates and the role's settings of their own time, and may last for months. The new one is not
+// kept: with settings that fail a write, it would have those closed that still work.
 func (d *Database) checkStart() {
 	if _, refused := d.pool.refusal(); refused != nil {
 		return
@@ -38,7 +39,7 @@ func (d *Database) checkStart() {
 	if err != nil { // The pool follows a refusal, and every request reports an outage.
 		return
 	}
-	defer d.pool.give(c)
+	defer d.pool.discard(c)
 	if err = d.checkServer(c); err == nil {
 		err = d.checkSchema(c)
 	}
@@ -54,8 +55,11 @@ func (d *Database) checkStart() {
 // StartProblem says why a new process could not use the database, or returns nil. It sends nothing.
 func (d *Database) StartProblem() error {
 	if since, refused := d.pool.refusal(); refused != nil && time.Since(since) >= refusedFor {
-		return fmt.Errorf("PostgreSQL refuses new connections, so the next start would fail: %w. "+
-			"Files are read again within seconds, and variables need a restart", refused)
+		problem := fmt.Errorf("PostgreSQL refuses new connections, so the next start would fail: %w", refused)
+		if isTemporary(refused) {
+			return problem
+		}
+		return fmt.Errorf("%w. Files are read again within seconds, and variables need a restart", problem)
 	}
 	if unfit := d.unfit.Load(); unfit != nil {
 		return fmt.Errorf("the next start would refuse PostgreSQL: %w", *unfit)
