@@ -65,6 +65,8 @@ func (p *probe) inspectS3(string) (found provider.Settings, err error) {
 		found.VersionsUnread = !p.readVersioning()
 	}
 	found.Expiring, err = p.readRules()
+	known := err == nil || faultOf(core.KList, err).noRules()
+	p.rememberRules(known)
 	found.Versions = p.keptVersions()
 	if err == nil {
 		return found, nil
@@ -74,14 +76,31 @@ func (p *probe) inspectS3(string) (found provider.Settings, err error) {
 	if unanswered && (onlyReads || decidesStart) {
 		return found, f
 	}
-	// Other answers are those of a bucket without rules, or of a server without any.
-	found.DangersUnread = unanswered || f.Status == http.StatusForbidden
+	// A start takes any other answer for that of a server without rules. Only a definite one ends an alert.
+	found.DangersUnread = unanswered || f.Status == http.StatusForbidden || (p.quiet && !known)
 	found.VersionsUnread = found.VersionsUnread || unanswered
 	if found.DangersUnread && !p.quiet {
 		p.s.e.log.Warn("cannot check whether a lifecycle rule expires objects of this bucket: allow s3:GetLifecycleConfiguration (s3express: for a directory bucket), or make sure that there is none",
 			"store", string(p.s.name), "bucket", p.s.bucket, "err", f)
 	}
 	return found, nil
+}
+
+// noRules reports whether the answer is that of a bucket without lifecycle rules, or of a server without any.
+func (f *Fault) noRules() bool {
+	return f.lacking() || (f.Status == http.StatusNotFound && !f.noBucket())
+}
+
+// rememberRules stores p.rules if they are known. Otherwise a running server judges versioning by those
+// that it has last seen.
+func (p *probe) rememberRules(known bool) {
+	switch last := p.s.rules.Load(); {
+	case len(p.judged) > 0: // The rules are those of other folders.
+	case known:
+		p.s.rules.Store(new(slices.Clone(p.rules)))
+	case p.quiet && last != nil:
+		p.rules = slices.Clone(*last)
+	}
 }
 
 // readRules sets p.rules, and describes those that take live objects away.

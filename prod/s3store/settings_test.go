@@ -33,6 +33,10 @@ func TestUnreadableSettingsKeepTheLastVerdict(t *testing.T) {
 	}{
 		{"a new rule", versioned(expiringRule, nil), false, true},
 		{"a withdrawn permission", refusing(403, "AccessDenied", ofSettings), false, true},
+		{"an expired token", refusing(400, "ExpiredToken", ofSettings), false, true},
+		{"a refused login", refusing(401, "Unauthorized", ofSettings), false, true},
+		{"a redirect", refusing(301, "PermanentRedirect", ofSettings), false, true},
+		{"a missing bucket", refusing(404, "NoSuchBucket", ofSettings), false, true},
 		{"an outage", refusing(500, "InternalError", ofSettings), true, true},
 		{"neither rules nor versioning", nil, false, false},
 	} {
@@ -45,6 +49,44 @@ func TestUnreadableSettingsKeepTheLastVerdict(t *testing.T) {
 		if err == nil && len(dangers) != len(v.Dangers) {
 			t.Errorf("after %s the dangers are %q, and the verdict %+v", step.name, dangers, v)
 		}
+	}
+}
+
+func TestOnlyADefiniteAnswerMeansNoRules(t *testing.T) {
+	const ofVersions = "<Rule><Status>Enabled</Status><NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration></Rule>"
+	s, _, set := changing(t, s3store.Config{})
+	for _, c := range []struct {
+		status int
+		code   string
+		none   bool
+	}{
+		{404, "NoSuchLifecycleConfiguration", true}, {405, "MethodNotAllowed", true}, {501, "NotImplemented", true}, {400, "NotImplemented", true},
+		{404, "NoSuchBucket", false}, {400, "ExpiredToken", false}, {403, "AccessDenied", false},
+	} {
+		set(versioned(expiringRule+ofVersions, nil))
+		_, err := s.Dangers(t.Context())
+		must(t, err)
+		set(func(w http.ResponseWriter, r *http.Request) bool {
+			return refusing(c.status, c.code, ofRules)(w, r) || versioned("", nil)(w, r)
+		})
+		_, err = s.Dangers(t.Context())
+		if v := s.Verdict(); (len(v.Dangers) == 0) != c.none || (v.Cost != "") != c.none {
+			t.Errorf("after %d %s: %+v, %v", c.status, c.code, v, err)
+		}
+	}
+}
+
+func ofRules(r *http.Request) bool { return r.URL.Query().Has("lifecycle") }
+
+func TestVersioningIsNoticedWhileRulesAreHidden(t *testing.T) {
+	s, _, set := changing(t, s3store.Config{})
+	hidden := refusing(400, "InvalidRequest", ofRules)
+	set(hidden)
+	_, err := s.Probe(t.Context())
+	must(t, err)
+	set(func(w http.ResponseWriter, r *http.Request) bool { return hidden(w, r) || versioned("", nil)(w, r) })
+	if _, err := s.Dangers(t.Context()); err != nil || s.Verdict().Cost == "" {
+		t.Errorf("the verdict is %+v, %v", s.Verdict(), err)
 	}
 }
 

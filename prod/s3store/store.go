@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"nova/core"
 	"nova/internal/provider"
@@ -35,7 +36,8 @@ type Store struct {
 	partsRefused flag            // that was logged
 	markersBlock flag            // a delete marker fails a conditional create
 
-	settings atomic.Pointer[provider.Settings] // as they were last seen; nil: never
+	settings atomic.Pointer[provider.Settings]      // as they were last seen; nil: never
+	rules    atomic.Pointer[[]*types.LifecycleRule] // as last read
 }
 
 var _ exec.ObjectStore = (*Store)(nil)
