@@ -97,7 +97,7 @@ func (a *administered) connectGuest() (*pgconn.PgConn, error) {
 func (a *administered) reportsProblem() bool { return a.server.Metric("nova_credential_problems") == 1 }
 
 func TestPostgresPasswordIsRotated(t *testing.T) {
-	tier.Tools(t)
+	tier.Idle(t)
 	a := newAdministered(t)
 	a.begin()
 	rotate := func(password string) {
@@ -144,7 +144,7 @@ func TestPostgresPasswordIsRotated(t *testing.T) {
 }
 
 func TestPostgresConnectionsAreUsedUp(t *testing.T) {
-	tier.Tools(t)
+	tier.Idle(t)
 	a := newAdministered(t)
 	a.Postgres.SQL("ALTER SYSTEM SET max_connections = 25")
 	a.Postgres.Restart()
