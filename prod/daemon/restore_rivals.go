@@ -41,6 +41,8 @@ func (r *Restored) reserveUnfinished(ctx context.Context, c *Config, named bool)
 	}
 	home, key := stores[0], r.Cluster.ID+"/"+s3store.ProbePrefix+strings.ToLower(rand.Text())
 	release = func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outageWithin) // Also after a signal.
+		defer cancel()
 		_, _ = home.Delete(ctx, []string{key}) // If it stays, a later probe deletes it.
 		endpoint.Close()
 	}
@@ -101,6 +103,9 @@ func bareRivals(ctx context.Context, stores []*s3store.Store, own format.Cluster
 		switch at, err := stageOf(ctx, stores, c); {
 		case err != nil:
 			return nil, err
+		case at == stageBegun:
+			return nil, fmt.Errorf("%w. If this lasts, that start was killed before it stored a record: stop all servers, "+
+				"and delete the folder %s/ of %s", errRivalStart, c.ID, stores[0].Place())
 		case at > stageBare:
 			return nil, errRivalStart
 		case at == stageBare:
