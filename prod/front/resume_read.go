@@ -68,8 +68,9 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 	out := &readAnswer{continued: continued{ResponseWriter: w}, media: e.Media, whole: true}
 	client := r.Context()
 	if out.mayLast(r) {
-		_, rights, err := h.authorize(r, s2.OpRead)
+		rights, err := h.authorizeRead(r, &t)
 		if err != nil {
+			h.countOutcome(client, t.since, err)
 			return err
 		}
 		var stop func()
@@ -113,6 +114,17 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 	h.logFailure(r, err)
 	out.fail(client, err)
 	return nil
+}
+
+// authorizeRead tries again while the token cannot be checked, as the read itself would.
+func (h *handler) authorizeRead(r *http.Request, t *tries) (Rights, error) {
+	for {
+		t.begin(r)
+		_, rights, err := h.authorize(r, s2.OpRead)
+		if !forward.DidNothing(err) || !t.await(h, r) {
+			return rights, err
+		}
+	}
 }
 
 func withShortWait(r *http.Request) *http.Request {
