@@ -44,6 +44,7 @@ const childEnv = "NOVA_SIM_LOGS_OF"
 // Spec I11: One seed is one log, in every process, on any number of processors, and under the race
 // detector
 func TestSeedsAreOneEverywhere(t *testing.T) {
+	tier.Long(t)
 	if n, err := strconv.Atoi(os.Getenv(childEnv)); err == nil { // the child
 		w := bufio.NewWriter(os.Stdout)
 		for seed := range uint64(n) {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 )
@@ -27,6 +28,7 @@ var notFromHosts = map[string]string{
 // Seeds set every field of what a host can give to a machine, and draw every constant of the fields'
 // types. The inputs are the dials, a star's requests, and the parameters of each machine's Step.
 func TestSeedsDrawEveryInput(t *testing.T) {
+	tier.Long(t)
 	missing := inputs{}
 	for _, dir := range []string{".", "serve", "duty", "admin", "backup", "restore", "reclaim", "incident"} {
 		missing.addPackage(checkPackage(t, filepath.Join("..", "core", dir)))

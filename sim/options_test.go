@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
@@ -61,6 +62,7 @@ func TestMostSeedsRunAsANewCluster(t *testing.T) {
 
 // A run without records can lose none.
 func TestMostSeedsAcknowledgeRecords(t *testing.T) {
+	tier.Long(t)
 	var empty []uint64
 	for seed := range uint64(20) {
 		if sim.Run(sim.Config{Seed: seed, Instant: true, Scene: clients.Nova}).Count.Notes[core.NoteAcked] == 0 {

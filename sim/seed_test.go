@@ -145,6 +145,7 @@ func TestSeed(t *testing.T) {
 // TestSeedsRepeat: a seed is a run, to the byte of its log, from the seed and from
 // its tape.
 func TestSeedsRepeat(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(3) {
 		var logs [3]bytes.Buffer
 		c := sim.Config{Seed: seed, Effects: 1500, Scene: clients.Nova, Log: &logs[0]}

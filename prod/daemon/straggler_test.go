@@ -9,10 +9,14 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 )
 
 // An auditor removes what has landed after the duties had finished with its key.
-func TestStragglersAreRemoved(t *testing.T) { synctest.Test(t, testStragglersAreRemoved) }
+func TestStragglersAreRemoved(t *testing.T) {
+	tier.Long(t)
+	synctest.Test(t, testStragglersAreRemoved)
+}
 func testStragglersAreRemoved(t *testing.T) {
 	c, stores := clusterOn(t, Brisk()) // Production sweeps once in six hours.
 	stores.AllowDamage()

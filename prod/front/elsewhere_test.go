@@ -12,6 +12,7 @@ import (
 )
 
 func TestAnotherStarServesTheStream(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	far := serve(t, front.Config{})
 	far.creates("x", "y")

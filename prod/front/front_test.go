@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/tier"
 	"nova/prod/front"
 	"nova/prod/front/memory"
 )
@@ -208,6 +209,7 @@ func TestTheHostNamesTheBasin(t *testing.T) {
 //
 // Spec A2.
 func TestTheLogLeavesOutTheQuery(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	var log strings.Builder
 	s := serve(t, front.Config{Log: slog.New(slog.NewTextHandler(&log, nil))})

@@ -15,6 +15,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 )
 
@@ -151,6 +152,7 @@ func testConsoleWhileSomethingHangs(t *testing.T) {
 
 // A day's looks are kept, the older ones one a minute. Where nothing was known the line has a gap.
 func TestConsoleHistory(t *testing.T) {
+	tier.Long(t)
 	var h history
 	const every = 5000
 	for at := core.Ms(0); at <= 2*historyFor; at += every {

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"nova/internal/testkit/tier"
 )
 
 // decodeUnpacked decodes a compressed batch. took is how much memory that needed.
@@ -26,6 +28,7 @@ func decodeUnpacked(body string, e Encoding) (size int, took uint64, err error) 
 // A body of a few bytes that unpacks to very many things is refused, and takes no
 // more memory than a batch that is allowed.
 func TestSmallBodiesTakeLittleMemory(t *testing.T) {
+	tier.Long(t)
 	headers := func(n int, one string) string {
 		return `{"records":[{"headers":[` + strings.TrimSuffix(strings.Repeat(one+",", n), ",") + `]}]}`
 	}

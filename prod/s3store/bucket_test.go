@@ -147,6 +147,7 @@ func (a *aws) forget() {
 // Spec B6: AWS copies ranges only out of large objects. The probe sends one, once: the
 // answer is kept in the bucket
 func TestProbeCopiesOutOfALargeObjectOnce(t *testing.T) {
+	tier.Long(t)
 	a := newAWS(t)
 	defer a.forget()
 	ask := func(what string, copyable, asked bool) {

@@ -11,6 +11,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/s2"
@@ -50,7 +51,10 @@ func patchStream(t *testing.T, s *Service, name string, p s2.StreamPatch) (s2.St
 }
 
 // Half of the streams have a living leader, and half a dead one.
-func TestEmptyStreamsLeaveNothing(t *testing.T) { synctest.Test(t, testEmptyStreamsLeaveNothing) }
+func TestEmptyStreamsLeaveNothing(t *testing.T) {
+	tier.Long(t)
+	synctest.Test(t, testEmptyStreamsLeaveNothing)
+}
 func testEmptyStreamsLeaveNothing(t *testing.T) {
 	f := newFleet(t, func(d *core.Dials) { *d = daemon.Brisk() }) // Production's graces would take a day.
 	living, _ := f.service("living")

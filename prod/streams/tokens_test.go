@@ -17,6 +17,7 @@ import (
 
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/access"
@@ -108,7 +109,10 @@ func (s *secured) issue(id, fields string) string {
 
 const everyResource = `"basins":{"prefix":""},"streams":{"prefix":""},"access_tokens":{"prefix":""}`
 
-func TestEveryRouteWithEveryScope(t *testing.T) { synctest.Test(t, testEveryRouteWithEveryScope) }
+func TestEveryRouteWithEveryScope(t *testing.T) {
+	tier.Long(t)
+	synctest.Test(t, testEveryRouteWithEveryScope)
+}
 func testEveryRouteWithEveryScope(t *testing.T) {
 	s := newSecured(t)
 	s.create(s.leader, "t/x", s2.StreamConfig{})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/world"
@@ -35,6 +36,7 @@ func smallRuns(b testing.TB, n int) (seeds []uint64, tapes []tape) {
 }
 
 func TestTheOperationsOfSmallRunsRepeat(t *testing.T) {
+	tier.Long(t)
 	seeds, _ := smallRuns(t, 4)
 	t.Log("seeds", seeds)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/testkit/tier"
 	"nova/prod/front"
 	"nova/prod/front/memory"
 )
@@ -34,6 +35,7 @@ var times = regexp.MustCompile(`\b\d{13}\b|\d{4}-\d\d-\d\dT[\d:.]+Z`)
 // The examples of docs/api.md print what the page says. curl takes them as they are: its
 // configuration leads to another port.
 func TestExamplesOfTheInterface(t *testing.T) {
+	tier.Long(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("there is no curl here")
 	}

@@ -257,6 +257,7 @@ func TestSilentClientsDoNotHoldUpTheEnd(t *testing.T) {
 // thinks that it leads the stream when a client appends. Nothing was done, and the client hears so:
 // it asks again, and is sent on.
 func TestAStreamHasMovedToAnotherStar(t *testing.T) {
+	tier.Long(t)
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()
@@ -288,6 +289,7 @@ func TestAStreamHasMovedToAnotherStar(t *testing.T) {
 // A star is frozen for so long that another one takes its stream over. When it goes on it still
 // thinks that it leads the stream, and a client asks where that ends.
 func TestATailIsNotFromMemory(t *testing.T) {
+	tier.Long(t)
 	bubble(t, 1, func(l Life) Report {
 		ctx := context.Background()
 		r := l.begin()

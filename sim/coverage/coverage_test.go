@@ -54,6 +54,7 @@ func TestCrashTable(t *testing.T) {
 //
 // Spec I3.
 func TestScoutsLeadBack(t *testing.T) {
+	tier.Long(t)
 	const seed = 11
 	base := sim.Config{Seed: seed, Effects: 1500, Scene: clients.Nova, Cover: true}
 	first := sim.Run(base)

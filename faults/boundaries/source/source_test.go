@@ -151,6 +151,7 @@ func (c *child) step(t core.Turn) bool {
 `
 
 func TestRead(t *testing.T) {
+	tier.Long(t)
 	list, err := Read(with(t, machine))
 	if err != nil {
 		t.Fatal(err)

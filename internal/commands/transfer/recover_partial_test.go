@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/front"
@@ -37,6 +38,7 @@ func (c *cluster) interruptHalfway(a *attempt) {
 }
 
 func TestWhatWasCopiedCanBeKeptOnceItsSourceIsGone(t *testing.T) {
+	tier.Long(t)
 	for _, test := range []struct {
 		from, to Name
 		earlier  time.Duration // than the time of the first run
