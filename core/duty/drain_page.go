@@ -96,8 +96,9 @@ func width(e *core.Env, q keys.Queue) int {
 		return e.Dials.TeardownWidth
 	case keys.Reap:
 		return e.Dials.DrainWidth * reapAbreast
+	default:
+		return e.Dials.DrainWidth
 	}
-	return e.Dials.DrainWidth
 }
 
 func pageSize(e *core.Env, q keys.Queue) int {
@@ -106,6 +107,7 @@ func pageSize(e *core.Env, q keys.Queue) int {
 		return e.Dials.TeardownGroup
 	case keys.Reap:
 		return max(e.Dials.DeleteBatch, e.Dials.ScanPage)
+	default:
+		return e.Dials.ScanPage
 	}
-	return e.Dials.ScanPage
 }

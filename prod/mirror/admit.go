@@ -114,7 +114,7 @@ func (c *copier) admit(ctx context.Context) (t *target, present, runs []core.Ite
 			return nil, nil, nil, err
 		}
 		// Objects without a state are a copy only if the last run to this place has written them.
-		if state := mirror.Rebuild(present, generations); c.rebuilt || !state.InUse(present) && state.Pending.Rank() >= last.Began {
+		if state := mirror.Rebuild(present, generations); c.rebuilt || (!state.InUse(present) && state.Pending.Rank() >= last.Began) {
 			c.Log.Warn("the list of the copy's objects is missing or damaged, so all of them are read back", "in", Shown(c.place))
 			t.state, c.rebuilt = state, true
 		}

@@ -37,10 +37,10 @@ func (f *flood) explains(err error) bool {
 		return s2.HasCode(err, code) && strings.Contains(err.Error(), limit+"=")
 	}
 	most := f.batches * (floodBytes + floodOverhead)
-	return is(s2.CodeRateLimited, "open-requests") && f.open[f.method] >= f.limits.OpenRequests ||
-		is(s2.CodeRateLimited, "streams-per-minute") && f.created >= f.limits.StreamsPerMinute ||
-		is(s2.CodeRateLimited, "bytes-per-second") && most >= f.limits.BytesPerSecond ||
-		is(s2.CodeQuotaExhausted, "stored-bytes") && most >= f.limits.StoredBytes
+	return (is(s2.CodeRateLimited, "open-requests") && f.open[f.method] >= f.limits.OpenRequests) ||
+		(is(s2.CodeRateLimited, "streams-per-minute") && f.created >= f.limits.StreamsPerMinute) ||
+		(is(s2.CodeRateLimited, "bytes-per-second") && most >= f.limits.BytesPerSecond) ||
+		(is(s2.CodeQuotaExhausted, "stored-bytes") && most >= f.limits.StoredBytes)
 }
 
 func (f *flood) anyToken() *user { return pick(f.tokens[0].rng, f.tokens...) }

@@ -31,7 +31,8 @@ func newHost(binary string) (_ *host, err error) {
 	if h.binary, err = filepath.Abs(binary); err != nil {
 		return nil, err
 	}
-	if h.builds[""], err = buildOf(h.binary); err != nil {
+	h.builds[""], err = buildOf(h.binary)
+	if err != nil {
 		return nil, fmt.Errorf("read the test binary for host seeds, which make hunt builds: %w", err)
 	}
 	if _, err := os.Stat(h.componentsFolder()); errors.Is(err, fs.ErrNotExist) {

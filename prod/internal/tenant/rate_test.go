@@ -42,7 +42,8 @@ func TestConcurrentProducersNeverUseUpTheirTries(t *testing.T) {
 				all.EndWait(alice)
 			}
 			if refusal := all.Append(alice, s.batch, now); refusal != nil {
-				if s.tries++; s.tries == 3 || s == chat || s == lines {
+				s.tries++
+				if s.tries == 3 || s == chat || s == lines {
 					t.Fatalf("at %d ms, %+v gets %+v", now, s, refusal)
 				}
 				s.due += min(refusal.RetryIn, LongestHold) + core.Ms(rapid.IntRange(100, 200).Draw(t, "backoff")*s.tries)

@@ -108,7 +108,8 @@ func (b *bucket) RoundTrip(r *http.Request) (*http.Response, error) {
 	defer b.mu.Unlock()
 	b.trace(r.Method + " " + r.URL.Path)
 	b.present = ""
-	if b.skip--; b.skip < 0 && b.hits > 0 {
+	b.skip--
+	if b.skip < 0 && b.hits > 0 {
 		b.present, b.hits = b.fault, b.hits-1
 	}
 	w := httptest.NewRecorder()
