@@ -62,7 +62,8 @@ type run struct {
 	omitted    string
 	trace      func(call string)
 	server     *memfs.Process
-	ofCluster  int  // so many first requests are about the only object that is replaced
+	ofCluster  int  // so many first requests are about the cluster's object, which is replaced
+	replacing  bool // the other objects are replaced too, so that many first versions are
 	overtaking int  // one call in so many is not the newest
 	calm       bool // calls neither wait nor fail
 
@@ -88,7 +89,7 @@ type systemCall struct {
 // object is what was asked and answered about a key. As in a cluster, no create follows its deletion.
 type object struct {
 	key      string
-	written  int      // versions that were sent; only the cluster's object has several
+	written  int      // versions that were sent; only an object that is replaced has several
 	named    []string // their bytes, in the order in which they got the name
 	answered int      // the last of those that an answer has shown, from 1; 0: none
 	writing  int      // requests
@@ -101,7 +102,8 @@ func (o *object) bytes(version int) string { return fmt.Sprintf("%s has version 
 func (r *run) live() {
 	r.objects = []*object{{key: "id/nova/cluster"}}
 	faulty := r.random.IntN(2) == 0
-	r.ofCluster, r.overtaking = [...]int{0, 0, 16, 64}[r.random.IntN(4)], [...]int{6, 6, 2}[r.random.IntN(3)]
+	theme := r.random.IntN(4)
+	r.ofCluster, r.replacing, r.overtaking = [...]int{0, 0, 16, 64}[theme], theme == 1, [...]int{6, 6, 2}[r.random.IntN(3)]
 	r.disk.Changed = r.noteName
 	for move := 0; move < movesOfASeed && r.broken == ""; move++ {
 		switch n := r.random.IntN(400); {
@@ -157,6 +159,10 @@ func (r *run) newest() *systemCall { return r.waiting[len(r.waiting)-1] }
 func (r *run) proceed(failsSync bool) {
 	i := len(r.waiting) - 1
 	if r.random.IntN(r.overtaking) == 0 {
+		i = r.random.IntN(len(r.waiting))
+	}
+	// A sync is slow, and a reader that has just opened its file is often overtaken by a rename.
+	for try := 0; r.replacing && try < 4 && (r.waiting[i].kind == memfs.SyncFolder || r.waiting[i].kind == memfs.Read); try++ {
 		i = r.random.IntN(len(r.waiting))
 	}
 	call := r.waiting[i]
@@ -216,6 +222,9 @@ func (r *run) request() {
 	if r.random.IntN(6) == 0 || r.requests <= r.ofCluster {
 		o = r.objects[0]
 	}
+	if r.replacing {
+		o, kind = r.objects[len(r.objects)-1], kind/2
+	}
 	if !isServer && kind < 7 {
 		var in vfs.FS
 		p, in = r.start()
@@ -226,7 +235,7 @@ func (r *run) request() {
 	var do func() (answer func())
 	switch isCluster := o == r.objects[0]; {
 	case kind < 3 && !o.doomed:
-		do = r.write(s, o, isCluster)
+		do = r.write(s, o, isCluster || r.replacing)
 	case kind < 5:
 		do = r.read(s, o, s == owner.Store)
 	case kind < 7:
