@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/sim/world"
@@ -25,8 +26,13 @@ func TestALateClaimDelaysItsStreamsBriefly(t *testing.T) {
 		if r.leaders(topics)[0] != dead.name {
 			dead, survivor = survivor, dead
 		}
-		r.s.locked(func() { r.s.world.Meta.Grant("late", now()+core.Ms(forGood.Milliseconds())) })
-		claim := core.PutLeased(keys.SettleClaim(dead.name+"-standard", 1), "late/0/"+strconv.FormatInt(int64(now()+r.dials.Skew), 36))
+		var writer format.Writer // Its epoch depends on which server has started first.
+		r.s.locked(func() {
+			r.s.world.Meta.Grant("late", now()+core.Ms(forGood.Milliseconds()))
+			row, _ := r.s.world.Meta.Lookup(keys.Writer(r.told.idOf(topics[0])))
+			writer, _ = format.DecodeWriter(row.Val) // No fault damages the row.
+		})
+		claim := core.PutLeased(keys.SettleClaim(writer.Star, writer.Epoch), "late/0/"+strconv.FormatInt(int64(now()+r.dials.Skew), 36))
 		r.s.apply(core.Txn(claim), world.When{Admitted: now(), Session: "late"})
 		dead.down.Store(true)
 		r.die(dead, starKilled)
