@@ -38,6 +38,11 @@ type commandFault struct {
 	interrupt          context.CancelFunc
 }
 
+// hits reports whether the next request of a name would fail.
+func (f *commandFault) hits(name string) bool {
+	return f.prefix != "" && f.most > 0 && strings.HasPrefix(name, f.prefix)
+}
+
 func (s *clusterSeed) drawFault(requests int) commandFault {
 	return commandFault{
 		kind:  oneOf(s, "fault", lostRequest, lostRequest, lostRequest, interruption, lostReply, rejection),
@@ -73,7 +78,7 @@ func (s *clusterSeed) faultOf(name string) faultKind {
 		}
 	}
 	s.requests++
-	if f.prefix == "" || f.most == 0 || !strings.HasPrefix(name, f.prefix) {
+	if !f.hits(name) {
 		return ""
 	}
 	f.most--

@@ -127,15 +127,15 @@ func (s *sequenceSeed) restoreAnew() {
 		if s.membership().ID != "" { // The run before has only missed its last answer.
 			return nil
 		}
-		manifests := s.objects(keys.ManifestsPrefix)
+		newest, objects := s.newestBackup()
 		r, err := Restore(ctx, s.config, o)
 		s.expect(len(r.Losses)+len(r.Damaged) == 0, "a restore from intact backups must report no loss: %+v", r.Report)
 		if err != nil {
 			return err
 		}
 		row, _ := format.DecodeRestored(s.row(keys.Restored(r.Generation))) // Without the row, nothing fits.
-		s.expect(r.Phase == restore.Finished && r.Rows == r.TotalRows && r.Backup.Manifest() == manifests[len(manifests)-1].Key,
-			"a restore must load all of the newest backup: %+v of %v", r.Report, manifests)
+		s.expect(r.Phase == restore.Finished && r.Rows == r.TotalRows, "a restore must load all of its backup: %+v", r.Report)
+		s.expect(r.Backup == newest || s.hidesOneOf(objects), "a restore must load the newest backup if it can read it: %+v, not %v", r.Report, newest)
 		s.expect(row.Generation == r.Backup.Generation && row.Rev == r.Backup.Rev && !row.Lossy,
 			"a restore's row must be as its report: %+v, and %+v", row, r.Report)
 		return nil
@@ -144,6 +144,29 @@ func (s *sequenceSeed) restoreAnew() {
 	s.expect(uint32(generation) > s.generation, "a restore must begin a later generation: %d after %d", generation, s.generation)
 	s.generation, s.unjudged = uint32(generation), false
 	s.checkRecords()
+}
+
+// newestBackup also returns every copy of the backup's manifest and parts.
+func (s *sequenceSeed) newestBackup() (keys.Backup, []core.Obj) {
+	manifests := s.objects(keys.ManifestsPrefix)
+	newest, err := keys.ParseManifest(manifests[len(manifests)-1].Key)
+	s.must(err)
+	parts := slices.DeleteFunc(s.objects(keys.PartsPrefix), func(o core.Obj) bool {
+		of, _, err := keys.ParsePart(o.Key)
+		return err != nil || of != newest
+	})
+	return newest, append(parts, s.objects(newest.Manifest())...)
+}
+
+// hidesOneOf reports whether the command's fault lasts, and fails the reads of all copies of some object.
+func (s *sequenceSeed) hidesOneOf(copies []core.Obj) bool {
+	s.Lock()
+	defer s.Unlock()
+	readable := map[string]bool{}
+	for _, o := range copies {
+		readable[o.Key] = readable[o.Key] || !s.fault.hits(string(o.Store)+" read "+s.folder+o.Key)
+	}
+	return slices.ContainsFunc(copies, func(o core.Obj) bool { return !readable[o.Key] })
 }
 
 // recoverPast reads the cluster as it was at an earlier step, across the restores and repairs since.
