@@ -46,6 +46,13 @@ func (c *copier) readMembership(ctx context.Context) (m format.Membership, err e
 	return m, err
 }
 
+var (
+	// ErrTargetRefused is wrapped by the error of a run whose target holds something that it must not change.
+	ErrTargetRefused = errors.New("is left as it is")
+	// ErrCopyVanished is wrapped by the error of a run whose target no longer has the earlier copy.
+	ErrCopyVanished = errors.New("has vanished")
+)
+
 // prepare refuses a target with another cluster, and one that fails its probe, unless that is nil. It makes
 // an empty target the cluster's, and mends the object that says so.
 func (c *copier) prepare(ctx context.Context, m format.Membership, probe targetProbe) error {
@@ -54,7 +61,7 @@ func (c *copier) prepare(ctx context.Context, m format.Membership, probe targetP
 		return err
 	}
 	if i := slices.IndexFunc(found, func(other format.Cluster) bool { return other.ID != m.ID }); i >= 0 {
-		return fmt.Errorf("%s is left as it is, because it holds another cluster, %s: copy to an empty place", Shown(c.place), found[i])
+		return fmt.Errorf("%s %w, because it holds another cluster, %s: copy to an empty place", Shown(c.place), ErrTargetRefused, found[i])
 	}
 	if len(found) == 0 {
 		if err := c.checkNew(); err != nil {
@@ -90,7 +97,7 @@ func (c *copier) checkNew() error {
 			c.Log.Warn("the earlier copy has vanished, and a new one is begun", "in", Shown(c.place), "made", instant(earlier.Began))
 		})
 	default:
-		return fmt.Errorf("nothing is copied, because the copy of %s has vanished from %s: is its disk mounted, and its address right? To begin a new copy there, give --accept-loss once, which gives up the earlier copy", instant(earlier.Began), Shown(c.place))
+		return fmt.Errorf("nothing is copied, because the copy of %s %w from %s: is its disk mounted, and its address right? To begin a new copy there, give --accept-loss once, which gives up the earlier copy", instant(earlier.Began), ErrCopyVanished, Shown(c.place))
 	}
 	return nil
 }
@@ -138,7 +145,7 @@ func (c *copier) checkTarget(ctx context.Context, t *target, present, runs []cor
 		if _, err := t.checkOwn(ctx); t.isCopy() && err != nil {
 			return err
 		}
-		return fmt.Errorf("%s is left as it is, because %w", Shown(c.place), refused)
+		return fmt.Errorf("%s %w, because %w", Shown(c.place), ErrTargetRefused, refused)
 	}
 	if t.number == 0 && !c.rebuilt {
 		return c.checkNew()

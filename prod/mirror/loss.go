@@ -15,6 +15,9 @@ import (
 // ErrLoss is wrapped by the error of a run whose source has missing or damaged objects.
 var ErrLoss = errors.New("A whole copy cannot be made") //nolint:staticcheck // It begins a sentence.
 
+// ErrRecentGap is wrapped beside ErrLoss if the source lacks only a slot that may never have been acknowledged.
+var ErrRecentGap = errors.New("if a server has just crashed, that may be no loss: copy again in a minute")
+
 func (c *copier) lossError(cause error, outcome string) error {
 	return fmt.Errorf("%w. %w%s: put the object back, or give --accept-loss, which gives up what is missing, in the copy too. To see what is lost, run %s",
 		cause, ErrLoss, outcome, c.command("verify"))
@@ -41,12 +44,12 @@ func (c *copier) lacks(what string) error {
 		return c.unlessAccepted(fmt.Errorf("%s lacks %s: %w", c.from.Place(), what, errDamaged))
 	}
 	c.lossy.Store(true)
-	c.failAtEnd(what)
+	c.failAtEnd(errors.New(what))
 	return nil
 }
 
-func (c *copier) failAtEnd(lacking string) {
-	c.incomplete = c.lossError(fmt.Errorf("%s lacks %s", c.from.Place(), lacking), ", and the rest is copied")
+func (c *copier) failAtEnd(lacking error) {
+	c.incomplete = c.lossError(fmt.Errorf("%s lacks %w", c.from.Place(), lacking), ", and the rest is copied")
 }
 
 // spares reports whether a read of the source has found damage in an object that the copy does not need.
@@ -78,7 +81,7 @@ func (c *copier) checkSlots(ctx context.Context, chosen []core.Item, recent *mir
 		case c.AcceptLoss:
 			return c.lacks(gap)
 		default: // An earlier copy lacks it too, or checkRemovals would have refused.
-			c.failAtEnd(gap + ", and has later slots (if a server has just crashed, that may be no loss: copy again in a minute)")
+			c.failAtEnd(fmt.Errorf("%s, and has later slots (%w)", gap, ErrRecentGap))
 		}
 	}
 	return nil

@@ -198,13 +198,9 @@ func (i *injection) misleads(name string) bool {
 // isFinding reports whether an error says something about the cluster's data. A request that has merely failed is
 // no reason to say that.
 func isFinding(err error) bool {
-	if err == nil {
-		return false
-	}
 	if refusal, ok := errors.AsType[*s2.Error](err); ok {
 		return !refusal.Retryable()
 	}
-	says := func(words string) bool { return strings.Contains(err.Error(), words) }
-	lost := errors.Is(err, mirror.ErrLoss) && !says("that may be no loss")
-	return lost || says("is left as it is") || says("has vanished from") || errors.Is(err, daemon.ErrSetBack)
+	lost := errors.Is(err, mirror.ErrLoss) && !errors.Is(err, mirror.ErrRecentGap)
+	return lost || errors.Is(err, mirror.ErrTargetRefused) || errors.Is(err, mirror.ErrCopyVanished) || errors.Is(err, daemon.ErrSetBack)
 }
