@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -45,8 +44,9 @@ func (c *checks) survives(ctx context.Context, i int, k killer) error {
 	case byScript:
 		return c.test(ctx, i, goldenScripts, `Test\w+/`+k.name, []string{"-no-guard"})
 	case byTest:
-		if test := components.Test(path.Join(k.pkg, k.name)); slices.Contains(c.components, test) {
-			return c.component(ctx, i, test, k.flags)
+		if test, ok := c.componentOf(k); ok {
+			_, err := c.component(ctx, i, test, k.flags, 1)
+			return err
 		}
 		return c.test(ctx, i, k.pkg, k.name, k.flags)
 	}

@@ -36,6 +36,27 @@ func TestPlantedAreKilled(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a run of the simulator for every bug")
 	}
+	others, asIs := buildChecks(t)
+	builds := others.Builds
+	var results []Result
+	t.Run("core-seeds", func(t *testing.T) { results = killByCoreSeeds(t, builds, asIs) })
+	t.Run("host-seeds", func(t *testing.T) { killByHostSeeds(t, others) })
+	t.Run("others", func(t *testing.T) {
+		asleepIsAsIs(t, builds, asIs)
+		forSelected(builds.bugs, func(i int, bug *Planted) {
+			for _, k := range bug.killedBy {
+				if err := others.survives(t.Context(), i, k); err != nil {
+					t.Errorf("%s: %v\n  breaks: %s", bug.Name, err, bug.Breaks)
+				}
+			}
+		})
+	})
+	t.Run("guard", func(t *testing.T) { checkGuard(t, builds, results) })
+	t.Run("stories", func(t *testing.T) { checkStories(t, builds, results) })
+}
+
+// buildChecks builds the simulator with all mutants, and without any.
+func buildChecks(t *testing.T) (*checks, *sound) {
 	root, all := loadAll(t)
 	if !slices.ContainsFunc(all, isSelected) {
 		t.Fatalf("no mutant matches %q", *only)
@@ -52,22 +73,7 @@ func TestPlantedAreKilled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	others := &checks{Builds: builds, components: tests, binaries: map[[2]string]func() (string, error){}}
-	var results []Result
-	t.Run("core-seeds", func(t *testing.T) { results = killByCoreSeeds(t, builds, asIs) })
-	t.Run("host-seeds", func(t *testing.T) { killByHostSeeds(t, others) })
-	t.Run("others", func(t *testing.T) {
-		asleepIsAsIs(t, builds, asIs)
-		forSelected(all, func(i int, bug *Planted) {
-			for _, k := range bug.killedBy {
-				if err := others.survives(t.Context(), i, k); err != nil {
-					t.Errorf("%s: %v\n  breaks: %s", bug.Name, err, bug.Breaks)
-				}
-			}
-		})
-	})
-	t.Run("guard", func(t *testing.T) { checkGuard(t, builds, results) })
-	t.Run("stories", func(t *testing.T) { checkStories(t, builds, results) })
+	return &checks{Builds: builds, components: tests, binaries: map[[2]string]func() (string, error){}}, asIs
 }
 
 // loadAll returns the module's root and every written mutant.
