@@ -81,7 +81,8 @@ func Patience(d time.Duration) Option { return func(c *Client) { c.patience = d 
 // patience. It calls held with each such answer. Calls may be concurrent.
 func OnBackPressure(held func(answer error)) Option { return func(c *Client) { c.held = held } }
 
-// OnWait makes the patience apply also before any star has answered, as for a program that starts with its server.
+// OnWait makes the patience apply also before any star has answered, as for a program that starts with its server,
+// and to stars that take requests and never answer.
 // It calls waiting before each further attempt, with the last failure and the time since the first. Calls may be concurrent.
 func OnWait(waiting func(cause error, waited time.Duration)) Option {
 	return func(c *Client) { c.waiting = waiting }
@@ -283,7 +284,10 @@ type attempts struct {
 // again waits before the next attempt, which goes to the next star. It returns err if there
 // is to be none.
 func (a *attempts) again(ctx context.Context, err error) error {
-	if a.count++; a.first.IsZero() || errors.As(err, new(errSilent)) { // A star that is waited for has not failed.
+	a.count++
+	// A star that is waited for has not failed. With OnWait the patience bounds that too, once each has had a try.
+	awaited := errors.As(err, new(errSilent)) && (a.c.waiting == nil || a.count < len(a.c.stars))
+	if a.first.IsZero() || awaited {
 		a.first = time.Now()
 	}
 	held := a.c.held != nil && s2.HasCode(err, s2.CodeRateLimited)

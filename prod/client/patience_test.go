@@ -1,11 +1,13 @@
 package client_test
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/prod/client"
@@ -61,4 +63,26 @@ func TestBackPressureOutlastsThePatience(t *testing.T) {
 	if err := c.Stream(basin, "x").Create(t.Context(), s2.StreamConfig{}); err != nil || held.Load() != 1 {
 		t.Errorf("after %d refusals: %v", held.Load(), err)
 	}
+}
+
+// frozenServer takes requests, and never answers.
+type frozenServer struct{}
+
+func (frozenServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	httptrace.ContextClientTrace(r.Context()).GotConn(httptrace.GotConnInfo{})
+	<-r.Context().Done()
+	return nil, context.Cause(r.Context())
+}
+
+func TestThePatienceEndsTheWaitForAFrozenServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := connect(t, "frozen", client.Over(frozenServer{}), client.Patience(10*time.Minute), client.OnWait(func(error, time.Duration) {}))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		began := time.Now()
+		_, err := c.Stream(basin, "x").Tail(ctx)
+		if took := time.Since(began); err == nil || took < 10*time.Minute || took > 11*time.Minute {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
 }

@@ -41,8 +41,8 @@ const (
 )
 
 // Work delivers each record at least once, in the order of its stream. It lists the streams with their tails,
-// reads those that have grown, and saves a position only after Handle and Flush have returned. A stream that
-// cannot be read delays no other.
+// reads those that have grown, and saves a position only after Handle and Flush have returned. Streams whose
+// last read has failed get at most half of the concurrent reads, so that they do not hold up the others.
 //
 // Without Follow, the error is nil if every stream was read up to its listed tail. With Follow, Work returns
 // the error of ctx when that ends. It then outlasts any outage that begins after the first list.
@@ -71,11 +71,13 @@ type work struct {
 	c    *Client
 	file *positions.File
 
-	listed  bool                // a page of a list has come
-	behind  map[string]*backlog // by the streams' ids
-	queue   []*backlog          // those that wait for their next read
-	reading int
-	results chan readResult
+	listed   bool                // a page of a list has come
+	behind   map[string]*backlog // by the streams' ids
+	queue    []*backlog          // those that wait for their next read
+	retries  []*backlog          // the same, if their last read has failed
+	reading  int
+	retrying int // how many of those reads are retries
+	results  chan readResult
 
 	saved   time.Time
 	unsaved error // why a save has failed; no later one is tried
@@ -121,13 +123,7 @@ func (r *work) readQueue(ctx context.Context, until time.Time) error {
 	if r.Follow {
 		due = time.After(time.Until(until))
 	}
-	for len(r.queue) > 0 || r.reading > 0 {
-		for ; len(r.queue) > 0 && r.reading < sizes.Limit(maxReading, 2); r.queue = r.queue[1:] {
-			b := r.queue[0]
-			p, _ := r.file.Get(b.ID)
-			r.reading++
-			go func() { r.results <- r.c.readBacklog(ctx, r.Basin, b, p) }()
-		}
+	for r.beginReads(ctx); r.reading > 0; r.beginReads(ctx) {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -135,6 +131,9 @@ func (r *work) readQueue(ctx context.Context, until time.Time) error {
 			return nil
 		case result := <-r.results:
 			r.reading--
+			if result.of.failures > 0 {
+				r.retrying--
+			}
 			if err := ctx.Err(); err != nil { // The read has failed for no other reason.
 				return err
 			}
@@ -149,6 +148,33 @@ func (r *work) readQueue(ctx context.Context, until time.Time) error {
 		}
 	}
 	return nil
+}
+
+func (r *work) enqueue(b *backlog) {
+	b.queued = true
+	if b.failures > 0 {
+		r.retries = append(r.retries, b)
+	} else {
+		r.queue = append(r.queue, b)
+	}
+}
+
+// beginReads starts as many of the queued reads as may run.
+func (r *work) beginReads(ctx context.Context) {
+	for most := sizes.Limit(maxReading, 2); r.reading < most; r.reading++ {
+		var b *backlog
+		switch {
+		case len(r.retries) > 0 && r.retrying < most/2:
+			b, r.retries = r.retries[0], r.retries[1:]
+			r.retrying++
+		case len(r.queue) > 0:
+			b, r.queue = r.queue[0], r.queue[1:]
+		default:
+			return
+		}
+		p, _ := r.file.Get(b.ID)
+		go func() { r.results <- r.c.readBacklog(ctx, r.Basin, b, p) }()
+	}
 }
 
 func (r *work) save() error {

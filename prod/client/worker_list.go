@@ -97,7 +97,7 @@ func (r *work) compare(s s2.StreamTail, origin s2.ListOrigin) {
 	}
 	b.StreamTail = s
 	if !time.Now().Before(b.retryAt) {
-		b.queued, r.queue = true, append(r.queue, b)
+		r.enqueue(b)
 	}
 }
 

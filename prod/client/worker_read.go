@@ -94,7 +94,7 @@ func (r *work) take(result readResult) error {
 	b.failures, b.err = 0, nil
 	switch {
 	case p.Next < tail:
-		b.queued, r.queue = true, append(r.queue, b)
+		r.enqueue(b)
 	case p.Next == tail:
 		p.Timestamp = b.LastTimestamp // The last record may have been skipped.
 		delete(r.behind, b.ID)

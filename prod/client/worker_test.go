@@ -43,6 +43,9 @@ func withStub(t *testing.T, tails map[string]uint64, test func(*stub)) {
 }
 
 func (s *stub) RoundTrip(r *http.Request) (*http.Response, error) {
+	if strings.HasPrefix(r.Header.Get("If-Match"), "hanging") {
+		return frozenServer{}.RoundTrip(r)
+	}
 	s.Lock()
 	defer s.Unlock()
 	w := httptest.NewRecorder()
@@ -186,6 +189,24 @@ func TestAStreamThatFailsDelaysNoOther(t *testing.T) {
 			s.wantEvents("failing was deleted before records 0 to 2 were read", "s 2500-2500")
 		})
 	}
+}
+
+func TestStreamsThatKeepHangingDelayNoOther(t *testing.T) {
+	tails := map[string]uint64{"s": 3}
+	for i := range 100 {
+		tails[fmt.Sprint("hanging", i)] = 3
+	}
+	withStub(t, tails, func(s *stub) {
+		s.follow()
+		time.Sleep(5 * time.Minute)
+		s.locked(func() { s.events, s.tails["s"] = nil, 4 })
+		time.Sleep(6 * time.Second)
+		s.locked(func() {
+			if !slices.Contains(s.events, "s 3-3") {
+				t.Errorf("the new record is not among the events %q", s.events)
+			}
+		})
+	})
 }
 
 func TestAFollowingWorkerOutlastsAnOutageButNotItsToken(t *testing.T) {
