@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,4 +51,22 @@ func TestASignalEndsAWriteThatNobodyTakes(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestARecordDoesNotContinueTheHalfLineOfAnEarlierRun(t *testing.T) {
+	for before, want := range map[string]string{"": "", "whole\n": "whole\n", "hal": "hal\n"} {
+		name := filepath.Join(t.TempDir(), "out")
+		file, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = file.WriteString(before)
+		out, stream := newWorkerOutput(t.Context(), file, false), s2.StreamTail{StreamInfo: s2.StreamInfo{Name: "s"}}
+		if err := errors.Join(err, out.print(stream, oneRecord), out.print(stream, oneRecord), file.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(name); string(got) != want+"s\tx\ns\tx\n" {
+			t.Errorf("after %q the file has %q: %v", before, got, err)
+		}
+	}
 }

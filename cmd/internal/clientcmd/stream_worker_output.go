@@ -26,12 +26,34 @@ type workerOutput struct {
 	to               io.Writer
 	asJSON, terminal bool
 	graceOver        chan struct{}
+	inLine           bool // an earlier run has left half a line, which must not spoil the next record
 }
 
 func newWorkerOutput(ctx context.Context, to io.Writer, asJSON bool) *workerOutput {
-	o := &workerOutput{to: to, asJSON: asJSON, terminal: cmdio.IsTerminal(to), graceOver: make(chan struct{})}
+	o := &workerOutput{to: to, asJSON: asJSON, terminal: cmdio.IsTerminal(to), graceOver: make(chan struct{}), inLine: endsInLine(to)}
 	context.AfterFunc(ctx, func() { time.AfterFunc(outputGrace, func() { close(o.graceOver) }) })
 	return o
+}
+
+// endsInLine reports whether the output is a file whose last line has no end. Standard output is open only for
+// writing, so the file is opened again. Linux allows that.
+func endsInLine(to io.Writer) bool {
+	file, ok := to.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	readable, err := os.Open(file.Name())
+	if err != nil {
+		return false
+	}
+	defer func() { _ = readable.Close() }()
+	var last [1]byte
+	_, err = readable.ReadAt(last[:], info.Size()-1) // It fails if the file is empty.
+	return err == nil && last[0] != '\n'
 }
 
 func (o *workerOutput) print(stream s2.StreamTail, records []s2.SequencedRecord) error {
@@ -40,6 +62,9 @@ func (o *workerOutput) print(stream s2.StreamTail, records []s2.SequencedRecord)
 		format = jsonLines
 	}
 	lines := format(stream, records)
+	if o.inLine {
+		lines, o.inLine = append([]byte("\n"), lines...), false
+	}
 	if o.terminal {
 		lines = []byte(human.Escape(string(lines)))
 	}
