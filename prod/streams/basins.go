@@ -99,6 +99,9 @@ func (s *Service) ListBasins(ctx context.Context, l s2.List) (out s2.BasinList, 
 		of, err2 := format.DecodeBasin(row.Val)
 		if err == nil && err2 == nil {
 			out.Basins = append(out.Basins, (&basin{name: name, row: of}).info())
+			if of.DeletedAt != 0 {
+				s.marks.mark(name)
+			}
 		}
 	}
 	out.HasMore = more
@@ -277,6 +280,7 @@ func (s *Service) clearBasins(ctx context.Context) error {
 			from = row.Key + "\x00"
 			name, err := keys.ParseBasin(row.Key)
 			if b, err2 := format.DecodeBasin(row.Val); err == nil && err2 == nil && b.DeletedAt != 0 {
+				s.marks.mark(name)
 				failed = errors.Join(failed, s.ClearBasin(ctx, name))
 			}
 		}

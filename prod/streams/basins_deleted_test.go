@@ -39,3 +39,20 @@ func testABasinThatIsBeingDeletedTakesNoAppend(t *testing.T) {
 	must(t, err)
 	open(other, "in the new basin")
 }
+
+func TestAServerThatHasListedADeletionTakesNoAppend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		here, _ := f.service("here")
+		other, _ := f.service("other")
+		f.create(here, "s", s2.StreamConfig{})
+		stream := f.open(here, "s", front.ToAppend)
+		f.mustAppend(stream, text("before"))
+		must(t, other.DeleteBasin(t.Context(), basinName))
+		_, err := here.ListBasins(t.Context(), s2.List{Limit: s2.MaxPage})
+		must(t, err)
+		if _, err := f.append(stream, text("after")); said(err) != s2.CodeBasinDeletionPending {
+			t.Errorf("an append after the list: %v", err)
+		}
+	})
+}
