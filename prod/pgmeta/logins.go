@@ -57,6 +57,7 @@ func (p *pool) add(ctx context.Context) (*conn, error) {
 	c, err := p.login(ctx)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.resolveAside(err)
 	switch {
 	case err == nil:
 		p.busy++

@@ -31,6 +31,7 @@ type pool struct {
 
 	mu      sync.Mutex
 	idle    []*conn // the most recently used last
+	aside   []*conn // were idle when a call timed out; the next login decides what becomes of them
 	busy    int     // connections that calls have
 	address string  // of the host that last gave a connection
 
@@ -114,12 +115,9 @@ func (p *pool) keepsAll() bool {
 }
 
 // give takes a connection back. If it is broken, the idle ones are probed before their next use, since
-// the server may allow no new ones. After a timeout they are closed, unless new ones are known to be refused:
-// each probe would time out too.
+// the server may allow no new ones. After a timeout each probe might time out too, so they are set aside,
+// unless new ones are known to be refused.
 func (p *pool) give(c *conn) {
-	if _, refused := p.refusal(); c.silent && refused == nil {
-		p.closeIdle()
-	}
 	if c.broken {
 		c.close()
 	}
@@ -139,6 +137,9 @@ func (p *pool) give(c *conn) {
 	}
 	for _, other := range p.idle {
 		other.suspect = true
+	}
+	if c.silent && p.refused == nil {
+		p.aside, p.idle = append(p.aside, p.idle...), nil
 	}
 	if p.busy == 0 {
 		p.endTurns()
@@ -167,10 +168,22 @@ func (p *pool) endTurns() {
 func (p *pool) closeIdle() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, c := range p.idle {
+	for _, c := range slices.Concat(p.idle, p.aside) {
 		c.close()
 	}
-	p.idle = nil
+	p.idle, p.aside = nil, nil
+}
+
+// resolveAside takes the result of a login. It closes the connections that were set aside, unless the server runs
+// and would not replace them. The caller holds mu.
+func (p *pool) resolveAside(loginErr error) {
+	if r, refused := errors.AsType[refusal](loginErr); refused && r.kind != likelyOutage {
+		p.idle, p.aside = slices.Concat(p.aside, p.idle), nil
+	}
+	for _, c := range p.aside {
+		c.close()
+	}
+	p.aside = nil
 }
 
 func (p *pool) lastAddress() string {

@@ -166,8 +166,9 @@ func TestSeedsOfLogins(t *testing.T) {
 		})
 		s.set(works, 100)
 		time.Sleep(connectTimeout + longestPause*12/10)
-		if _, refused := s.pool.refusal(); refused != nil || s.pool.busy != 0 || len(s.pool.idle) != len(s.open) {
-			c.Fatalf("at rest %d of %d connections are idle, %d are busy, and logins fail with %v", len(s.pool.idle), len(s.open), s.pool.busy, refused)
+		unused := len(s.pool.idle) + len(s.pool.aside)
+		if _, refused := s.pool.refusal(); refused != nil || s.pool.busy != 0 || unused != len(s.open) {
+			c.Fatalf("at rest %d of %d connections are idle, %d are busy, and logins fail with %v", unused, len(s.open), s.pool.busy, refused)
 		}
 	}))
 }
@@ -318,6 +319,21 @@ func TestConnectionsThatCannotBeReplacedAreKept(t *testing.T) {
 		time.Sleep(10 * idleFor)
 		equal(t, "both that work are kept", slices.Equal([]*conn{s.take(t), s.take(t)}, three[:2]), true)
 	})
+}
+
+func TestATimeoutClosesTheOtherConnectionsOnlyIfTheyCanBeReplaced(t *testing.T) {
+	for condition, kept := range map[string]bool{works: false, codePassword: true, codeTooMany: true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSimulatedServer(t.Context())
+			idle, slow := s.take(t), s.take(t)
+			s.set(condition, 100)
+			slow.broken, slow.silent = true, true
+			s.pool.give(idle)
+			s.pool.give(slow)
+			equal(t, "the idle one is used again after "+condition, s.take(t) == idle, kept)
+			equal(t, "the open connections", len(s.open), 1)
+		})
+	}
 }
 
 func TestOnlyARefusalIsBackedOff(t *testing.T) {
