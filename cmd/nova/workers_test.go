@@ -142,7 +142,8 @@ func TestAWorkerOnTheCommandLine(t *testing.T) {
 	w.says(1, "p is damaged at line 2", "sed 2s/u/v/ p > q && mv q p && "+worker)
 }
 
-// The Python of docs/workers.md takes each record once, through a trim and a new stream of an old name.
+// The Python of docs/workers.md takes each record once, through a trim, a narrower prefix and a new stream of an old
+// name. It goes on after a lost record.
 func TestTheWorkerInPython(t *testing.T) {
 	tier.Tools(t)
 	w := newWorkerShell(t)
@@ -158,16 +159,28 @@ func TestTheWorkerInPython(t *testing.T) {
 		stream+" trim users/a 1 && echo old | "+stream+" append users/b && echo other | "+stream+" append outside")
 	w.awaitTails()
 	w.says(0, "(?s)'users/a': 1 records from 0 on are gone.*\nusers/a 2,users/a 3,users/b old\n$", round)
+	w.says(0, "users/b old\n$", "WORKER_PREFIX=users/b "+round)
 	w.says(0, "", stream+" delete users/b && echo new | "+stream+" append users/b")
 	w.awaitTails()
 	w.says(0, "(?s)'users/b' was deleted.*\nusers/a 2,users/a 3,users/b old,users/b new\n$", round)
+	w.says(0, "", "seq 2 | "+stream+" append users/c")
+	w.awaitTails()
+	w.says(0, "(?s)'users/c': 1 records from 0 on are gone.*users/b new,users/c 2\n$", "LOST_RECORD=0 "+round)
 }
 
 // oneRoundInPython runs the page's main for one round, and prints its results.
 const oneRoundInPython = `
 import asyncio, os
 os.chdir(os.path.dirname(__file__))
-import worker
+import s2_sdk, worker
+
+worker.PREFIX = os.environ.get("WORKER_PREFIX", worker.PREFIX)
+read = s2_sdk.S2Stream.read
+async def read_unless_lost(stream, start, limit):
+    if str(start.value) == os.environ.get("LOST_RECORD"):
+        raise s2_sdk.S2ServerError(code="lost", message="the record is lost", status_code=410)
+    return await read(stream, start=start, limit=limit)
+s2_sdk.S2Stream.read = read_unless_lost
 
 one_round = worker.one_round
 async def last_round(*args):
