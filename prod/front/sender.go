@@ -46,7 +46,6 @@ type sender struct {
 	arriving *budget.Loan // of bodies: the bytes that have come of a body, a frame or a long line
 	decoding *budget.Loan // of requests: a whole batch, until it is appended
 	unmoved  int          // bytes since the last move
-	ended    error        // what the body has ended with
 
 	unhook []func() (called bool)
 	done   context.CancelFunc
@@ -132,12 +131,8 @@ func (h *handler) newSender(ctx context.Context, w http.ResponseWriter, r *http.
 	return s
 }
 
-// Read reads what the client sends. It repeats the error that has ended the body: net/http reports a body
-// that is cut short only once, and then a regular end.
+// Read reads what the client sends.
 func (s *sender) Read(p []byte) (int, error) {
-	if s.ended != nil {
-		return 0, s.ended
-	}
 	n, err := s.body.Read(p)
 	s.unmoved += n
 	if s.unmoved >= leastMove {
@@ -147,7 +142,6 @@ func (s *sender) Read(p []byte) (int, error) {
 	switch {
 	case err == nil:
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		s.ended = err
 		s.BodyEnded()
 		s.unhookAll()
 	default:
