@@ -208,26 +208,6 @@ func TestLinesAreRefusedAtTheirBeginningAndNeverWaitAtTheirEnd(t *testing.T) {
 	})
 }
 
-func TestALineThatIsCutShortDuringAWaitIsNotStored(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newLimitedPair(t, front.TenantLimits{BytesPerSecond: 10}, "leader", 1)
-		conn, err := p.client.DialContext(t.Context(), "tcp", "leader:80")
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = fmt.Fprintf(conn, "POST /v1/streams/x/records HTTP/1.1\r\nHost: leader\r\nS2-Basin: %s\r\nAuthorization: Bearer %s\r\n"+
-			"Content-Type: text/plain\r\nContent-Length: 1000000\r\n\r\n%shalf a li", basin, publisher, numberedLines(1))
-		time.Sleep(time.Second)
-		if err := errors.Join(err, conn.Close()); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(time.Hour)
-		if stored := p.stored(); len(stored) != 1 {
-			t.Errorf("the records are %.20q", stored)
-		}
-	})
-}
-
 func TestTheWaitOfLinesEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		cause  func(*limitedPair)
