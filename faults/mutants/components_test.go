@@ -84,7 +84,10 @@ func TestFailuresOfComponentsRepeatAndShrink(t *testing.T) {
 				t.Errorf("%s: %v", bug.Name, err)
 				continue
 			}
-			shrunk := found.again(t.Context(), "-rapid.shrinktime=30s") // as under make components
+			shrunk := found.again(t.Context(), "-rapid.shrinktime=10s")
+			if slices.Equal(shrunk.draws(), found.draws()) { // Rapid first tries to drop each drawn bit, with a run for each.
+				shrunk = found.again(t.Context(), "-rapid.shrinktime=6m")
+			}
 			t.Logf("%s: %d draws shrink to %d: %.200s", bug.Name, len(found.draws()), len(shrunk.draws()), shrunk.cause)
 			if shrunk.cause == "" || slices.Equal(shrunk.draws(), found.draws()) { // Rapid keeps only simpler cases.
 				t.Errorf("%s: %s does not shrink", bug.Name, found.cases.Command())
