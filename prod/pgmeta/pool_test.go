@@ -166,9 +166,11 @@ func TestSeedsOfLogins(t *testing.T) {
 		})
 		s.set(works, 100)
 		time.Sleep(connectTimeout + longestPause*12/10)
-		unused := len(s.pool.idle) + len(s.pool.aside)
-		if _, refused := s.pool.refusal(); refused != nil || s.pool.busy != 0 || unused != len(s.open) {
-			c.Fatalf("at rest %d of %d connections are idle, %d are busy, and logins fail with %v", unused, len(s.open), s.pool.busy, refused)
+		synctest.Wait()
+		s.pool.mu.Lock()
+		defer s.pool.mu.Unlock()
+		if unused := len(s.pool.idle) + len(s.pool.aside); s.pool.refused != nil || s.pool.busy != 0 || unused != len(s.open) {
+			c.Fatalf("at rest %d of %d connections are idle, %d are busy, and logins fail with %v", unused, len(s.open), s.pool.busy, s.pool.refused)
 		}
 	}))
 }
