@@ -20,6 +20,7 @@ type Cache struct {
 	maxBytes, maxObject int64 // bytes of all objects together, and of a single one
 
 	mu         sync.Mutex
+	fetchEnded sync.Cond // with mu
 	usedBytes  int64
 	aheadBytes int64 // of usedBytes: see reserveAhead
 	largeChunk int64 // plan.LargeChunk of the drivers
@@ -55,8 +56,10 @@ const maxTooLarge = 4096
 // NewCache makes a cache of at most max bytes. An object of more than max/4 or more than
 // 64 MiB does not fit. Footers have room of their own, of max/16 bytes.
 func NewCache(max int64) *Cache {
-	return &Cache{maxBytes: max, maxObject: min(max/4, 64<<20), objects: map[core.Obj]*cachedObject{}, recency: list.New(), large: list.New(), tooLarge: map[core.Obj]struct{}{},
+	c := &Cache{maxBytes: max, maxObject: min(max/4, 64<<20), objects: map[core.Obj]*cachedObject{}, recency: list.New(), large: list.New(), tooLarge: map[core.Obj]struct{}{},
 		largeChunk: largeBytes, footers: footerCache{maxBytes: max / 16, footers: map[core.Obj]*list.Element{}, recency: list.New()}}
+	c.fetchEnded.L = &c.mu
+	return c
 }
 
 // StageIn has the cache put the slots that it evicts into a file. It must be called before any use.
@@ -168,9 +171,11 @@ func (c *Cache) fetchObject(e *cachedObject, fetch func(reserve func(n int64) bo
 		delete(c.objects, e.key)
 	}
 	close(e.ready)
+	c.fetchEnded.Broadcast()
 }
 
-// reserve makes room for the n bytes of an object, or reports false.
+// reserve makes room for the n bytes of an object, or reports false. If other fetches have all the room, it
+// waits for them, which their timeouts bound: a refusal would waste the request, whose answer has begun.
 func (c *Cache) reserve(o core.Obj, n int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,8 +187,11 @@ func (c *Cache) reserve(o core.Obj, n int64) bool {
 		return false
 	}
 	n += objectOverhead
-	if !c.makeRoomFor(n) {
-		return false
+	for !c.makeRoomFor(n) {
+		if c.usedBytes == c.aheadBytes { // No fetch has any.
+			return false
+		}
+		c.fetchEnded.Wait()
 	}
 	// Small slots are read from the file nearly as fast, and the heap stays small.
 	for c.staging != nil && c.smallBytes > c.maxBytes/4 {

@@ -2,7 +2,10 @@ package exec
 
 import (
 	"fmt"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"nova/core"
 	"nova/core/format"
@@ -32,4 +35,29 @@ func TestLargeSlotsLeaveTheirSmallChunks(t *testing.T) {
 	if c.Used() != 0 || c.largeBytes != 0 {
 		t.Errorf("an empty cache counts %d bytes, %d of large objects", c.Used(), c.largeBytes)
 	}
+}
+
+// The slots that are fetched at once may be larger than the cache.
+func TestAFetchWaitsForTheRoomOfOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const room, size = 100_000, 20_000
+		c := NewCache(room)
+		fetch := func(reserve func(int64) bool) ([]byte, bool) {
+			ok := reserve(size)
+			if c.Used() > room {
+				t.Errorf("%d bytes are held", c.Used())
+			}
+			time.Sleep(time.Second)
+			return make([]byte, size), ok
+		}
+		var all sync.WaitGroup
+		for i := range 32 {
+			all.Go(func() {
+				if _, ok := c.loadObject(t.Context(), slotObj(i), func(f func()) { go f() }, fetch); !ok {
+					t.Errorf("slot %d was requested for nothing", i)
+				}
+			})
+		}
+		all.Wait()
+	})
 }
