@@ -129,10 +129,15 @@ func (c *Cache) mayFit(o core.Obj) bool {
 // loadObject returns the bytes of an object. The first caller makes start run fetch in the
 // background, where fetch may outlive its caller; all later callers wait for the same
 // fetch. fetch must reserve room before it reads. load returns false if the object
-// cannot be fetched or does not fit: a direct read will tell why.
+// cannot be fetched or does not fit: a direct read will tell why. It also does if the staging
+// file has the object by now.
 func (c *Cache) loadObject(ctx context.Context, o core.Obj, start func(func()), fetch func(reserve func(n int64) bool) ([]byte, bool)) ([]byte, bool) {
 	c.mu.Lock()
 	e := c.objects[o]
+	if e == nil && c.staging.holds(o) {
+		c.mu.Unlock()
+		return nil, false
+	}
 	if e == nil {
 		e = &cachedObject{key: o, ready: make(chan struct{})}
 		c.objects[o] = e

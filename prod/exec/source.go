@@ -151,7 +151,7 @@ func (d *Driver) cachedRange(ctx context.Context, o core.Obj, off, n int64) ([]b
 	if b, ok := d.wholeObject(ctx, o); ok {
 		return cut(b, off, n)
 	}
-	return nil, false
+	return d.options.Cache.lookUpRange(o, off, n) // It may have reached the staging file meanwhile.
 }
 
 func isSettled(o core.Obj) bool { return strings.HasPrefix(o.Key, "data/") }

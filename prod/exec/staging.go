@@ -143,13 +143,17 @@ func (s *Staging) read(o core.Obj, off, n int64) ([]byte, bool) {
 		return nil, false
 	}
 	s.mu.RLock()
-	defer s.mu.RUnlock()
 	at, length := s.find(o)
 	if length == 0 || off+n > length {
+		s.mu.RUnlock()
 		return nil, false
 	}
 	b := make([]byte, n)
 	_, err := s.file.ReadAt(b, at+off)
+	s.mu.RUnlock()
+	if err != nil {
+		s.forget(o)
+	}
 	return b, err == nil
 }
 

@@ -99,3 +99,25 @@ func TestStagingHoldsAsManySmallSlotsAsARewritePlans(t *testing.T) {
 		t.Errorf("the index of scattered slots has %d pages, want at most %d", len(s.pages), most)
 	}
 }
+
+// A slot may reach the file after a reader has missed it, and before that reader's fetch begins.
+func TestAStagedSlotIsFetchedAgainOnlyIfTheFileFails(t *testing.T) {
+	staging, err := NewStaging(t.TempDir(), 1<<20, func(err error) { t.Error(err) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, slot := NewCache(1<<20), []byte("slot")
+	c.StageIn(staging)
+	staging.add(slotObj(0), slot)
+	fetches := func() bool {
+		_, ok := c.loadObject(t.Context(), slotObj(0), func(f func()) { go f() }, func(reserve func(int64) bool) ([]byte, bool) { return slot, reserve(4) })
+		return ok
+	}
+	if fetches() {
+		t.Fatal("a slot is fetched that the file has")
+	}
+	staging.Close()
+	if _, ok := c.lookUpRange(slotObj(0), 0, 1); ok || !fetches() {
+		t.Error("a slot that the file has lost is not fetched")
+	}
+}
