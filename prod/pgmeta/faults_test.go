@@ -47,11 +47,13 @@ func TestAReadOnlyDatabaseIsFull(t *testing.T) {
 	s := pgtest.Start(t)
 	c := open(t, Config{URL: s.URL()})
 	c.awaitPut(core.OK)
+	s.SQL("CREATE USER guest PASSWORD '" + pgtest.Password + "'; GRANT USAGE ON SCHEMA nova TO guest; GRANT SELECT ON ALL TABLES IN SCHEMA nova TO guest")
 	writable := s.Clone()
 	s.Set("default_transaction_read_only", "on")
 	c.awaitPut(core.NoSpace)
 	equal(t, "rows", c.rows(0), "a=1")
 	open(t, Config{URL: s.URL()}).awaitProblem("read-only")
+	open(t, Config{URL: asGuest(s), AllowReader: true}).awaitProblem("read-only")
 
 	moved := open(t, Config{URL: pgtest.URL(s, writable)})
 	moved.txn(core.OK, core.Put("a", "2"))

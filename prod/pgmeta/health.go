@@ -26,7 +26,8 @@ const lockHolders = `FROM pg_locks l JOIN pg_stat_activity a USING (pid)
 // writeState returns one row of conditions, and another if a backend keeps the lock of all writes.
 const writeState = `SELECT current_setting('transaction_read_only') = 'on', EXISTS (SELECT FROM pg_stat_replication),
 	EXISTS (SELECT FROM {nova}.lease WHERE id = ` + alarmLease + ` AND expires > now()),
-	EXISTS (SELECT FROM {nova}.lease WHERE expires < now() - interval '10 s');
+	EXISTS (SELECT FROM {nova}.lease WHERE expires < now() - interval '10 s'),
+	(SELECT source IN ('user', 'database user', 'client') FROM pg_settings WHERE name = 'default_transaction_read_only');
 	SELECT pid, round(extract(epoch FROM clock_timestamp() - xact_start)), wait_event ` + lockHolders + ` AND l.mode = 'ExclusiveLock'`
 
 // Health asks the primary. Address is also set with an error.
@@ -44,8 +45,9 @@ func (d *Database) Health(ctx context.Context) (Health, error) {
 	needsStandby := rows[0][4] != ""
 	readOnly, hasStandby, full := state[0][0] == "t", state[0][1] == "t", state[0][2] == "t"
 	h.Synchronous = needsStandby && hasStandby
+	byChoice := d.onlyReads.Load() && state[0][4] == "t" // Such a role often has that setting for itself.
 	switch {
-	case readOnly && !d.onlyReads.Load(): // Such a role often has that setting for itself.
+	case readOnly && !byChoice:
 		h.Problems = append(h.Problems, errReadOnly.Error())
 	case full:
 		h.Problems = append(h.Problems, "its disk is full, and appends are refused: give it more disk space")
