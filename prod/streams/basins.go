@@ -236,8 +236,12 @@ func (s *Service) DeleteBasin(ctx context.Context, name string) error {
 		}
 		return fresh, nil
 	})
-	if tried { // A write that has failed may have taken effect.
-		s.marks.mark(name)
+	if tried {
+		var landsWithin time.Duration
+		if err != nil { // A write that has failed may have taken effect, or still do so.
+			landsWithin = time.Duration(daemon.DefaultDials().RequestLife) * time.Millisecond
+		}
+		s.marks.markFor(name, landsWithin)
 		select {
 		case s.marked <- struct{}{}:
 		default:

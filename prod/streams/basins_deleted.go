@@ -13,13 +13,19 @@ import (
 // basinMarks remembers which basins may be marked for deletion. Their streams go one by one, and those that
 // are left must not acknowledge appends meanwhile.
 //
-// Invariant: a mark is cleared only by a read that was sent after the mark was set.
+// Invariant: a mark is cleared only by a read that was sent after the mark was set, and not while a deletion
+// of this process may still land.
 type basinMarks struct {
 	count atomic.Uint64 // of the marks so far
 
 	mu     sync.Mutex
-	marked map[string]uint64    // the count at each basin's last mark
+	marked map[string]basinMark
 	read   map[string]time.Time // when an append last had a basin's row read
+}
+
+type basinMark struct {
+	count     uint64 // basinMarks.count when it was last set
+	keptUntil time.Time
 }
 
 const rememberedBasins = 1 << 14
@@ -29,7 +35,7 @@ const rememberedBasins = 1 << 14
 func (m *basinMarks) due(name string) (due, marked bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if marked = m.marked[name] != 0; marked || time.Since(m.read[name]) < knownFor {
+	if _, marked = m.marked[name]; marked || time.Since(m.read[name]) < knownFor {
 		return marked, marked
 	}
 	if m.read == nil || len(m.read) >= sizes.Limit(rememberedBasins, 2) {
@@ -39,11 +45,14 @@ func (m *basinMarks) due(name string) (due, marked bool) {
 	return true, false
 }
 
-func (m *basinMarks) mark(name string) {
+func (m *basinMarks) mark(name string) { m.markFor(name, 0) }
+
+// markFor sets a mark that no read clears for some time.
+func (m *basinMarks) markFor(name string, atLeast time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.marked == nil {
-		m.marked = map[string]uint64{}
+		m.marked = map[string]basinMark{}
 	}
 	if len(m.marked) >= rememberedBasins {
 		for victim := range m.marked { // Map order is random. Nearly all of them are long gone.
@@ -51,7 +60,8 @@ func (m *basinMarks) mark(name string) {
 			break
 		}
 	}
-	m.marked[name] = m.count.Add(1)
+	keptFor := max(atLeast, time.Until(m.marked[name].keptUntil))
+	m.marked[name] = basinMark{m.count.Add(1), time.Now().Add(keptFor)}
 }
 
 // note takes the result of a read of a basin's row, and the count from before that was sent.
@@ -62,7 +72,7 @@ func (m *basinMarks) note(b *basin, count uint64) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.marked[b.name] <= count {
+	if mark := m.marked[b.name]; mark.count <= count && !time.Now().Before(mark.keptUntil) {
 		delete(m.marked, b.name)
 	}
 }

@@ -1,10 +1,14 @@
 package streams
 
 import (
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"nova/core"
+	"nova/core/keys"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
@@ -55,4 +59,42 @@ func TestAServerThatHasListedADeletionTakesNoAppend(t *testing.T) {
 			t.Errorf("an append after the list: %v", err)
 		}
 	})
+}
+
+func TestAFailedDeletionIsWatchedWhileItMayLand(t *testing.T) {
+	for _, lands := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(t)
+			s, _ := f.service("here")
+			f.create(s, "s", s2.StreamConfig{})
+			stream := f.open(s, "s", front.ToAppend)
+			f.mustAppend(stream, text("before"))
+			var deletion atomic.Pointer[core.Op]
+			f.stores.BeforeMetaRequest(func(op *core.Op) {
+				if slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Version.Key == keys.Basin(basinName) }) {
+					deletion.Store(new(*op))
+					f.stores.SetNoSpace(true)
+				}
+			})
+			if s.DeleteBasin(t.Context(), basinName) == nil {
+				t.Fatal("the deletion has not failed")
+			}
+			f.stores.SetNoSpace(false)
+			time.Sleep(time.Minute)
+			f.mustAppend(stream, text("the row is unchanged"))
+			f.mustAppend(stream, text("and was just read"))
+			if lands {
+				f.stores.Do(*deletion.Load())
+				if _, err := f.append(stream, text("after")); said(err) != s2.CodeBasinDeletionPending {
+					t.Errorf("an append after the deletion has landed: %v", err)
+				}
+				return
+			}
+			time.Sleep(4 * time.Minute)
+			f.mustAppend(stream, text("later"))
+			if _, marked := s.marks.due(basinName); marked {
+				t.Error("each append still reads the row")
+			}
+		})
+	}
 }
