@@ -40,8 +40,11 @@ const Undo = "25f18df4"
 // Tenants is the commit of the release that introduced limits for each tenant. It has format 3.
 const Tenants = "fd0a4c55"
 
+// Workers is the commit of the release that introduced workers. It has format 3.
+const Workers = "ad9bb49e"
+
 // Latest is the commit of the last release.
-const Latest = Tenants
+const Latest = Workers
 
 var linking sync.Mutex
 
