@@ -10,6 +10,7 @@
 // is parked, for an operator.
 //
 // Comments write transactions in the notation of docs/internals/protocols.md. M is the duty's marker.
+// The comment above each duty names its steps by their constants, and says what a crash leaves.
 //
 // core.AtStep tells the host at which step a machine stands, and returns that step.
 //

@@ -15,19 +15,33 @@ var noLease core.Version
 // reap-check can delete the object (specification, duties: GC rewrite). The live chunks
 // become the next revision of the same key.
 //
-// The intent of the new revision is left standing. The orphan duty finds the entry that
-// names the new object, and resolves the intent.
+// M is a marker of due/gc. It names the old object, and watches it until the last step.
 //
-// M is a marker of due/gc for a settled object. If the stream is deleted, or no entry names the object,
-// only step 3 runs.
+//   - gcReadStream, gcFindEntry, gcReadWatermark only read. If the stream is deleted, or no entry
+//     names the old object, nothing is copied: gcArmReap follows.
+//   - gcPublish writes an intent, and then the new object, with the chunks that end above the
+//     watermark.
+//   - gcSwapEntry replaces the entry: { stream@, intent@, ref@ ; +ref, +due/reap for the old object }.
+//     If the ref has changed, the duty ends Again.
+//   - gcArmReap ends the duty: { M@ ; −M, +due/reap for the old object }.
 //
-//  1. Publish the chunks above the watermark as the object's next revision, under an intent (Publish).
-//     If there are none: { M@, stream@, ref@ ; −M, +ref{LiveFrom=End}, +due/reap }, and the duty ends.
-//  2. Commit the entry of the new object in place of the old one. The intent is left to the orphan
-//     duty.
-//  3. { M@ ; −M, +due/reap } for the old object.
+// The duty never resolves the intent. The orphan duty does that once it finds the new entry.
 //
-// If the old object is missing or damaged, the duty records that and resolves M (decision 0160).
+// The other ways to end are:
+//
+//   - gcEmptyEntry, if no chunk ends above the watermark:
+//     { M@, stream@, ref@ ; −M, +ref{LiveFrom=End}, +due/reap }.
+//   - gcCheckDamage records that the old object is missing or damaged (decision 0160), and gcResolve
+//     sends { M@, damage@ ; −M }. The entry still watches the object.
+//   - gcArmTrimCheck, if M names a slot: { M@ ; −M, +due/trimcheck }.
+//
+// A crash before the last transaction leaves M, and the next run starts from the beginning.
+//
+//   - During or after gcPublish it leaves the intent, which watches the new object or its unfinished
+//     upload. The entry still names the old object. The next run adopts the intent and a finished
+//     object. If no run commits that object, the orphan duty deletes it.
+//   - After gcSwapEntry the entry and the intent watch the new object, and M and a reap-check the old
+//     one. The next run finds no entry for the old object, and goes to gcArmReap.
 type GCRewrite struct {
 	task
 	step    gcStep

@@ -11,39 +11,44 @@ import (
 // Orphan judges an intent that is old: it deletes what was written under the intent and
 // never became visible, unfinished uploads included (specification, duties: Orphan).
 //
-// The duty takes two looks, at least one read grace apart, and each is a run of its own. The
-// first run condemns the intent, looks, and writes down what it saw. The second looks again:
-// it deletes an object that no ref names, and resolves the intent once only a straggler
-// could still land. A row of late/ then watches the key.
+// The duty takes two looks, at least one read grace apart, and each is a run of its own. The first
+// deletes no object: what no ref names may have been visible until a moment ago, and a reader may hold
+// a plan (F2). The grace also outlasts the writes in flight (ReadGrace > 2L).
 //
-// Intents ripen by creation time (sched/orphan, up to now − OrphanGrace).
+// M is the intent, due/orphan/{shard}/{objectKey}. Its schedule row makes it ripe OrphanGrace after
+// its birth. By its value, orphanChooseLook finds which look is due. The first has these steps:
 //
-// First check, intent at D: condemn { intent@ ; −intent, −sched, +due/orphan/{shard}/{D@inc}{condemned,
-// since=now, look=none}, +sched/orphan/{now+ReadGrace−OrphanGrace}~{D@inc} } (so that it is ripe one
-// read grace from now; ReadGrace > 2L). From here no commit under it can succeed.
+//   - orphanCondemn moves M to a key with the object's incarnation, ripe one read grace later:
+//     { M@, sched@ ; −M, −sched, +M{condemned, look=none}, +sched }. From here on no commit under the
+//     intent can succeed.
+//   - orphanProbe reads the object's footer, and then the refs of its chunks. If a ref names the
+//     object and its footer is damaged, orphanCheckDamage records that.
+//   - orphanListUploads, orphanAbortUploads abort the key's uploads, until a listing is empty.
+//   - orphanRecordLook ends the run, and makes M ripe one read grace later:
+//     { M@, sched@ ; +M{look = nothing | dead | visible, judgedAt=now}, −/+ sched }.
 //
-// Then, in the same run, read the tail of the object and the refs of its chunks (read after
-// condemning); list its uploads and abort them. Record what was found, and the time: { condemned@ ;
-// +condemned{look = nothing | dead | visible, since=now}, and its schedule row moved }. Nothing is
-// deleted yet: what no ref names may have been visible until a moment ago, and a reader may hold a plan
-// (F2). If a crash leaves a condemned intent with look = none, the next run does the first check.
+// The second look begins with orphanAskFloor, which ends the run and leaves M as it is, unless the
+// backups cover M or look = visible. It probes and aborts like the first. Then orphanDecide takes the
+// first case that applies:
 //
-// Second check, at least ReadGrace after the first, with the same reads:
+//   - A ref names the object, or look = visible: resolve. The ref watches the object, or the
+//     reap-check that was armed when the ref was dropped.
+//   - There is no object: resolve.
+//   - look = nothing: orphanRecordLook again, with look = dead. The store may have lost the object
+//     while a ref named it, and got it back.
+//   - look = dead: orphanDelete deletes the object; if that succeeds, resolve. A restore may have
+//     undone the commit of an intent that is older than it, so for such an intent orphanFindCopy must
+//     first find the live records in other objects.
 //
-//   - a ref names the object, or look = visible → relieve: dropping its ref arms a reap-check.
-//   - no object → relieve.
-//   - no ref, look = dead → delete, relieve.
-//   - no ref, look = nothing → record look = dead, and check again after ReadGrace: the store may have
-//     lost the object while a ref named it, and got it back.
+// To resolve is orphanReadFormat and orphanResolve: { M@, sched@ ; −M, −sched, +late/{object} }. The
+// row of late/, which needs format 2 and Dials.LateSweep, watches the key for stragglers. If the late
+// sweep finds a dead object or an upload there, it sends { M∅ ; +M{condemned, look=none}, +sched }.
+// Otherwise it drops a row beyond the newest LateRows: { late@ ; −late } (decision 0120).
 //
-// Uploads are listed and aborted again. To relieve is { condemned@ ; −condemned, −sched }, sent only
-// after the delete and aborts succeeded and a final listing of uploads was empty. Any indefinite answer
-// → Again.
-//
-// From format 2 on, relieving also puts late/{inverted incarnation}/{D@inc} with the intent's value.
-// The late sweep (decision 0120) probes that key. For a dead object or an upload it sends
-// { condemned∅ ; +condemned{look=none}, +sched }. Beyond the newest LateRows rows it otherwise sends
-// { late@ ; −late }.
+// A crash or an indefinite answer before orphanResolve leaves M, which watches the object and its
+// uploads. Between orphanCondemn and orphanRecordLook, M stays condemned with look = none, and the
+// next run takes the first look from orphanProbe on. An interrupted second look is repeated: after
+// orphanDelete it finds no object, and resolves M.
 type Orphan struct {
 	task
 	step      orphanStep

@@ -11,27 +11,35 @@ import (
 // ReapCheck judges one settled object by a probe, and acts on what the probe found
 // (specification, duties: Reap-check).
 //
-// An object is deleted only if two probes, one read grace apart, find every chunk dead. The
-// first of them writes a confirmed marker, which is ripe when the grace is over. A
-// metastore without space cannot take that marker: then the duty itself remembers the time,
-// waits the grace out and probes again, for what follows only deletes.
+// An object is deleted only if two probes, one read grace apart, find every chunk dead. The first of
+// them writes a confirmed marker, which is ripe when the grace is over.
 //
-// M = due/reap/{graceEnd}~{objectKey}. The probe reads the footer window from the class's home store,
-// then the refs of its chunks: one lookup for a catalog row. Any indefinite lookup → Again.
+// M is due/reap/{graceEnd}~{objectKey}. The transaction that drops a ref writes it: a marker armed
+// earlier could find the object live and resolve while the process is paused (F4). Dials.EntriesPerRow
+// is bounded so that a row and its markers always fit in one transaction.
 //
-//   - stand: some chunk is live, too little is dead for GC → { M@ ; −M }.
-//   - gc-worthy: some chunk is live, enough is dead → { M@ ; −M, +due/gc }.
-//   - reapable (all dead), M unconfirmed → { M@ ; −M, +due/reap/{GraceEnd(now)}~key{confirmed} }; only
-//     the put if the key equals M's.
-//   - reapable, M confirmed → Delete; OK → { M@ ; −M }.
-//   - gone: the object is absent → { M@ ; −M }.
+// If M is confirmed and the backups do not cover it yet, reapAskFloor ends the run and leaves M as it
+// is. Otherwise reapProbe reads the footer from the class's home store, and then the refs of its
+// chunks. Any indefinite answer means Again. By the result, reapChoose selects what follows:
 //
-// An object whose footer does not decode is reapable if no entry with live records names it. Otherwise
-// the entry watches it, and the duty records the damage (decision 0160).
+//   - Some chunk is live, and too little is dead for GC: reapResolve, { M@ ; −M }. The ref watches the
+//     object.
+//   - Some chunk is live, and enough is dead: reapArmGC, { M@ ; −M, +due/gc }.
+//   - All are dead, and M is unconfirmed: reapConfirm, { M@ ; −M, +M{confirmed} at GraceEnd(now) }.
+//   - All are dead, and M is confirmed: reapDelete deletes the object. Only if that succeeds,
+//     reapResolve follows.
+//   - The object is absent: reapCheckDamage, then reapResolve. If a ref still names the object, the
+//     first records the damage (decision 0160), and the ref watches the key.
+//   - The footer does not decode: the same, if an entry with live records names the object. Otherwise
+//     all chunks count as dead.
 //
-// A transaction that drops a ref also writes +due/reap/{GraceEnd(now)}~key. A marker armed earlier
-// could find the object live and resolve while the process is paused (F4). Dials.EntriesPerRow is
-// bounded so that a row and its markers always fit in one transaction.
+// A metastore without space refuses reapConfirm. The duty then keeps the time in memory, waits for the
+// backups (reapReadRevision, reapAskFloorAgain, reapAwaitFloor) and for the grace (reapWaitGrace), and
+// probes again. What follows only deletes, and so needs no space.
+//
+// A crash before the last transaction leaves M, which watches the object, and the next run probes
+// again. After reapDelete that run finds the object absent, and resolves M. A crash during the waits
+// for a metastore without space leaves M unconfirmed, so the grace begins again.
 type ReapCheck struct {
 	task
 	step        reapStep

@@ -15,32 +15,38 @@ import (
 //
 // The duty writes the watermark itself. A star that leads the stream reads it there.
 //
-// For a marker that a trim armed (plan.ArmTrim) the point is the watermark, rounded down to a
-// chunk, whatever the policy. Such a marker comes back only to wait for a rewrite. A marker of
-// delete-on-empty goes to emptyCheck. The marker of a stream without refs sleeps (plan.NextIdlePass)
-// until wakeUp ripens it.
+// M is a marker of due/retention, armed by an age policy or by a trim (plan.ArmTrim). The queue's
+// other markers go to emptyCheck and wakeUp.
 //
-// M is a marker of due/retention, armed by an age policy or by a trim. If the stream is deleted, or M
-// is of a policy that has been replaced: { M@ ; −M }. In the second case a trim's marker takes its
-// place, because that policy may have left refs below the watermark.
+//   - retentionReadStream, retentionReadWatermark only read. If the stream is deleted, or M is of a
+//     policy that has been replaced, retentionResolve follows.
+//   - retentionFindPoint reads refs to find the point: the first record that has not expired, or for a
+//     trim the start of the watermark's chunk. Inside a settled object that takes retentionReadFooter.
+//   - retentionRaiseWatermark, if the point is above the watermark: { stream@, trim@ ; +trim }. If the
+//     metastore is full, the point falls back to the watermark.
+//   - retentionRetireRefs drops the refs that lie wholly below the point, a few at a time:
+//     { stream@, each ref@ ; −each ref, +due/reap for each of their settled objects }.
+//   - retentionShedEntries drops what lies below the point from the catalog row that straddles it:
+//     { stream@, ref@ ; +ref, +due/reap for each object that loses records }.
+//   - retentionComeBack ends the run for a current policy:
+//     { M@, stream@ ; −M, +M at the next expiry }.
+//   - retentionResolve ends any other: { M@ ; −M }. It also arms a trim's marker if a span row still
+//     has trimmed chunks (F23), or if M's policy was replaced, which may have left refs below the
+//     watermark.
 //
-//  1. Find the point: the first record that has not expired, or for a trim the start of the watermark's
-//     chunk. Inside a settled object this reads its footer.
-//  2. If the point is above the watermark: { stream@, trim@ ; +trim }. If etcd is full, the point falls
-//     back to the watermark.
-//  3. Drop the refs that lie wholly below the point. Each transaction compares the descriptor, and
-//     writes +due/reap for the objects that lose a ref.
-//  4. Shed the entries below the point from the catalog row that straddles it:
-//     { stream@, ref@ ; +ref, +due/reap for each }.
-//  5. For a policy: { M@, stream@ ; −M, +M at the next expiry }. For a trim: { M@ ; −M }, with a new
-//     marker if a span row still has trimmed chunks (F23).
+// A crash before the last transaction leaves M, and the next run starts from the beginning.
 //
-// A stream without refs, if its policy is under the idle period of 36 read graces (six hours). Step 5
-// also compares the writer record. M first waits until the last record has been expired for
-// RequestLife. Then it sleeps: it is due at whole idle periods from the stream's birth, so its key can
-// be computed. An absorb after a pause longer than the policy plus Skew arms a marker W with
-// keys.WakeOf(id), due one policy later. For W the duty sends { W@, stream@, M@ ; −W, −M, +M now }, or
-// only resolves W if M does not sleep.
+//   - After retentionRaiseWatermark the expired records cannot be read, but their refs exist, and
+//     watch their objects. The next run drops them, even if the watermark does not rise again.
+//   - During or after retentionRetireRefs and retentionShedEntries, each settled object has its ref or
+//     a reap-check. Slots need neither: their batch marker watches them, and then the trim-check.
+//
+// M sleeps if the stream has no refs, and its policy is under plan.IdlePeriod (six hours). Then
+// retentionReadWriter reads the writer record, and retentionComeBack compares it too. M first waits
+// until the last record has been expired for RequestLife. After that it is due at whole idle periods
+// from the stream's birth, so its key can be computed. An absorb after a pause longer than the policy
+// plus Skew arms a marker W with keys.WakeOf(id), due one policy later. For W, wakeUp sends
+// { W@, stream@, M@ ; −W, −M, +M now }, or only resolves W if M does not sleep.
 //
 // So the refs of records that follow a pause go up to RequestLife late. A star of release 0.4 arms no
 // W, and its auditor drops it: while these run, such refs may go an idle period late.

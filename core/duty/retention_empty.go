@@ -18,15 +18,20 @@ import (
 // keys.EmptyOf(id) is armed with each write of a descriptor that has DeleteOnEmpty, and when an age
 // policy or a trim has removed every record.
 //
-//  1. The duty reads descriptor, writer record and watermark. If the stream is not empty, the marker
-//     resolves. Before the deadline (birth or last record time, plus the minimum age) it comes back.
-//  2. Without a writer record, or if that record's chain is swept:
-//     { stream@, writer@, name@ ; +tombstone, −name, +due/teardown, −empty/{id} }, with the notice.
-//  3. Otherwise the duty puts the hint empty/{id}, and comes back within GateRetry. Each star polls the
-//     hints, and repeats step 1 for those of its epoch. If it has numbered nothing beyond End and is
-//     not claiming the stream, it drops the stream from memory and sends the transaction of step 2. A
-//     later append needs a claim, which writes writer/{id} and compares the descriptor. So either the
-//     claim or the deletion fails.
+//   - emptyReadRows reads descriptor, writer record and watermark. If the stream is not empty,
+//     emptyResolve follows. Before the deadline (birth or last record time, plus the minimum age),
+//     emptyComeBack does.
+//   - emptyDeleteStream, if there is no writer record, or emptyReadHead finds its chain swept:
+//     { M@, stream@, writer@, name@ ; −M, +tombstone, −name, +due/teardown, −empty/{id} }, with the
+//     notice.
+//   - emptyAskLeader otherwise: { M@ ; −M, +empty/{id}, +M at the next check }.
+//
+// A run writes only its last transaction, so a crash before that changes nothing.
+//
+// Each star polls the hints, and reads the same rows for those of its epoch. If it has numbered
+// nothing beyond End and is not claiming the stream, it drops the stream from memory and deletes it in
+// the same way. A later append needs a claim, which writes writer/{id} and compares the descriptor. So
+// either the claim or the deletion fails.
 type emptyCheck struct {
 	task
 	step emptyStep

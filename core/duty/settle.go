@@ -14,13 +14,29 @@ import (
 // settled at once. Whether the star is alive decides only when an epoch is settled, never
 // whether that is safe: a star whose chain is cut gives the epoch up.
 //
-// M is due/settle/{at}~{star}~{epoch}.
+// M is due/settle/{at}~{star}~{epoch}. Until the chain is Settled, M watches its slots from the
+// checkpoint on, and its fences.
 //
-//  1. If the chain has no const, or is Settled, resolve M.
-//  2. If the epoch is not below mint/{star}/{class}, and star/{star} exists, move M to
-//     now+LiveHeadProbe.
-//  3. Otherwise settle the chain. If it is only Swept, move M to SweptAt+L, or to now+LiveHeadProbe
-//     while slots that the cut has dropped are kept. If Settled, resolve M.
+//   - settleReadChain, settleReadHead only read. If the chain is gone or Settled, settleResolve
+//     follows. If it is Cut or Swept, settleEndEpoch does.
+//   - settleReadMint, settleReadStar only read. If the epoch is not below mint/{star}/{class}, and
+//     star/{star} exists, M comes back after LiveHeadProbe.
+//   - settleEndEpoch runs protocol.Settlement under a leased claim. That fences the chain and records
+//     the cut in its head (Cut), and absorbs the slots below the cut (Swept). M then comes back at
+//     SweptAt+L, when no write can land any more. That run deletes the fences and slots from the cut
+//     on (Settled). While slots that the cut has dropped are kept, M comes back every LiveHeadProbe;
+//     while a slot below the cut is missing, at every poll.
+//   - settleComeBack ends a run that leaves the chain unsettled: { M@ ; −M, +M at that time }.
+//   - settleResolve ends any other: { M@ ; −M }.
+//
+// A crash before the last transaction leaves M. During settleEndEpoch it also leaves the claim, which
+// goes with the process's session. The next settler continues from the state of the head:
+//
+//   - Open: some fences may exist. It searches for the cut again.
+//   - Cut: the cut is final, and some slots below it have refs. Batch markers, which are written
+//     before the refs, watch those slots. It absorbs from the checkpoint on.
+//   - Swept: every slot below the cut is absorbed. It repeats the deletes.
+//   - Settled: it only resolves M.
 type Settle struct {
 	task
 	step       settleStep

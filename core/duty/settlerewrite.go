@@ -20,56 +20,58 @@ import (
 // a chain has one era at a time.
 //
 // Invariant: a marker goes only if its batch was absorbed before its refs were read, and nothing is
-// left of it. For each marker:
+// left of it. M is the batch marker that is worked on. It watches the batch's slots.
 //
-//  1. Read the chain's checkpoint.
-//  2. Move the batch's records into settled objects (rewriteBatch).
-//  3. Close the marker: it goes, or comes back for what is left (closeMarker).
+//   - rewriteReadChain, rewriteReadCheckpoint only read. The era ends if M's slots are not all below
+//     the checkpoint, unless the chain is swept and has lost those slots (isAbsorbed).
+//   - rewriteTakeLease, once in an era: { lease/chain/{star}/{epoch}∅, const@ ; +lease (leased) }. A
+//     lease that is this process's own, or abandoned, is taken over by { lease@ ; +lease }, which
+//     fails the earlier holder's commits (decision 0009). A long era renews its lease in the same way.
+//     Any other lease ends the job.
+//   - rewriteFindRipe, once in an era, reads the ripe markers that follow, up to MarkersPerEra.
+//   - rewriteMoveBatch rewrites each live stream that has refs to the batch (rewriteBatch,
+//     rewriteStream). For each window of refs it writes an intent, then the new object, commits
+//     { stream@, intent@, lease@, refs@ ; −refs, +catalog row }, and resolves the intent
+//     (protocol.Rewrite). The commit arms a reap-check for each settled object that was merged into
+//     the new one. Refs wholly below the watermark are just dropped, or they would outlive their
+//     slots. If a stream ends Again or Broken, the era ends without closing M.
+//   - rewriteCloseMarker, if nothing is left:
+//     { M@, lease@ ; −M, −sched, +due/trimcheck at GraceEnd(now) }. Otherwise it sends
+//     { M@, lease@ ; +M, −/+ sched }. M is then ripe at the age cap if the linger left streams below
+//     SizeTrigger, and stays ripe if half of JobDeadline passed before its last plan.
+//   - rewriteExtendEra returns to rewriteReadCheckpoint with the next marker. Until half of
+//     JobDeadline it adds markers that have become ripe.
+//   - rewriteReleaseLease ends the era: { lease@ ; −lease }.
 //
-// The verdict is that of the job's marker. It is Done also if the marker still stands: another
-// process has the lease, the batch is not absorbed yet, or the marker comes back for records that
-// are left over.
+// The verdict is that of the job's marker. It is Done also if the marker still stands: another process
+// has the lease, the batch is not absorbed yet, or the marker comes back for records that are left
+// over.
 //
-// # Transactions
+// # Crashes
 //
-// A job: from sched/denorm/{shard} up to now, one job per chain. Take the lease:
-// { lease/chain/{star}/{epoch}∅, const@ ; + (leased) }. If it exists and is this process's own or
-// abandoned, take it over with { lease@ ; +lease }, which fails the earlier holder's commits (decision
-// 0009). Otherwise skip the job. A long era renews its lease with the same transaction, between plans
-// and while it reads every ref of the cluster.
+// A crash leaves each marker that is not closed, and the lease, which goes with the process's session.
+// The next era starts from the beginning.
 //
-// For markers in slot order from the ripe one, up to MarkersPerEra (+ those that ripen while it runs,
-// until half of JobDeadline): skip one whose inventory is not wholly below the checkpoint, unless the
-// chain is swept and has lost those slots. For each of the others:
+//   - In rewriteMoveBatch before a commit, the refs still name the slots, and the intent watches the
+//     new object or its unfinished upload. The next era adopts the intent and a finished object. If no
+//     era commits that object, the orphan duty deletes it.
+//   - After a commit the catalog row watches the new object, and the orphan duty resolves an intent
+//     that is left. The next era moves only the refs that still name slots, if any, and closes M.
+//   - After rewriteCloseMarker has deleted M, the trim-check's marker watches the slots.
 //
-//  1. Judge: read the footers, and divide their streams into plans of MemberPlan. For each stream of a
-//     plan, read the descriptor, the era's cache of covered streams, and the row that covers its last
-//     sequence number in this batch.
-//  2. Rewrite members, MemberWidth at a time. Each loops { read descriptor, watermark; scan rows from
-//     the first (rows wholly below the watermark are retired, or their slots would be deleted while
-//     they still name them); the tail entry and the span rows after it up to OutputCap; none → done;
-//     linger-ripened and window < SizeTrigger → residue; publish; commit } until no span row that this
-//     era saw remains.
-//  3. Go on with the next plan, unless a plan's worth of streams has failed. After half of JobDeadline,
-//     a plan with members is the last, and the marker stays ripe for the next job. A batch with a
-//     missing or damaged slot gets all its plans, since the next job might stop at the same one.
-//  4. Close: everything settled → { marker@ ; −marker, −sched, +due/trimcheck/{now+ReadGrace} };
-//     residue → { marker@ ; +marker{crossing=false, ready=birth+agecap}, −/+ sched }; a member that
-//     ended Again or Broken leaves the marker to the drain's backoff.
+// # Missing slots
 //
-// Finally, release the lease. Section 5 of docs/internals/protocols.md has the bounds that follow the load.
+// A slot that every store of the set calls absent is missing (decision 0025). A stream keeps each ref
+// that names one, or a damaged chunk, and its rewrite goes on behind it while the lease has time left.
+// Such a batch gets all its plans, since the next job might stop at the same one. It is closed with
+// +M{missing since, each slot's state, ready=now+GateRetry, attempts=0}, and the first time with a
+// trim-check. M is never parked for this, and the cursor rewritten stops at it. In format 3 the
+// trim-check deletes the slots behind it by further cursors (decision 0160).
 //
-// Missing slots (decision 0025). A slot that every store of the set calls absent is missing. A member
-// leaves each row that names one, or a damaged chunk, and goes on behind it while the lease has time
-// left. Close, with anything that waits:
-// { marker@, lease@ ; +marker{missing since, each slot's state, ready=now+GateRetry,
-// attempts=0}, −/+ sched }; the marker is never parked for this, and rewritten stops at it; in format 3
-// the trim-check deletes the slots behind it by further cursors (decision 0160).
-//
-// An operator accepts the loss of slots: { marker@ ; +marker{accepted, ready=now}, −/+ sched }. The
-// next era checks them once more, and sweeps those that are accepted and absent: each row of a live
-// stream that names one, { stream@, lease@, ref@ ; +its parts }, lost ranges as catalog entries that
-// say so. No row marks records as lost without this acceptance.
+// An operator accepts the loss of slots: { M@ ; +M{accepted, ready=now}, −/+ sched }. The next era
+// checks them once more. If they are still absent, it splits each ref of a live stream that names one:
+// { stream@, lease@, ref@ ; +its parts }, with the lost ranges as catalog entries that say so. No row
+// marks records as lost without this acceptance.
 type SettleRewrite struct {
 	task
 	step        rewriteStep

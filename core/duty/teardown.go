@@ -24,16 +24,30 @@ import (
 // closed: while a batch marker stands for a slot that holds records of the stream, or for an
 // earlier slot of the same chain.
 //
-//  1. Find the stream's last slot in each chain that its refs name. If a batch marker exists for that
-//     slot or an earlier one, a settle rewrite may be working on these refs: make those markers ripe,
-//     and { M@ ; −M, +M at now+GateRetry }. On a chain that holds SpreadSlots slots, deletions share
-//     rounds: the walk reads only the oldest marker. If that is six GateRetry old, the walk that ripens
-//     it also ripens all others. Otherwise M comes back when the deletion has that age, or the age cap.
-//  2. Drop every ref, as in step 3 of retention.
-//  3. The first walk ends with
-//     { M@, stream@ ; −M, −trim, −producer, −writer, +M{final} at now+Quiesce }. The final walk deletes
-//     the tombstone instead of writing a marker. The first walk also deletes the marker of the age
-//     policy, if that sleeps or markerSearch finds it. Any other goes at its date.
+// M is a marker of due/teardown. Both walks have the same steps:
+//
+//   - teardownReadStream reads the tombstone. If that is gone, teardownResolve ends the duty:
+//     { M@ ; −M }.
+//   - teardownFindSlots reads the refs, to find the stream's last slot in each chain. Without refs,
+//     teardownPurge follows.
+//   - teardownCheckRound, teardownReadMarkers, teardownRipenMarkers make the batch markers that close
+//     the gate ripe, each by { marker@ ; +marker{ready=now}, −/+ sched }. On a chain that holds
+//     SpreadSlots slots, deletions share rounds instead: a walk ripens all markers or none
+//     (roundCheck).
+//   - teardownComeBack ends the run if the gate is closed: { M@ ; −M, +M at now+GateRetry }. To wait
+//     for a round, M comes back once the deletion is as old as plan.BetweenRounds, or the age cap.
+//   - teardownFindRetention only reads: it searches for the marker of the stream's age policy.
+//   - teardownRetireRefs drops every ref, a few at a time:
+//     { stream@, each ref@ ; −each ref, +due/reap for each of their settled objects }.
+//   - teardownPurge ends the first walk:
+//     { M@, stream@ ; −M, −trim, −producer, −writer, +M{final} at now+Quiesce }. It also deletes the
+//     marker of the age policy, if that sleeps or was found; any other goes at its date. The final
+//     walk deletes the tombstone instead of writing a marker.
+//
+// A crash before the last transaction leaves M and the tombstone, and the next run starts from the
+// beginning. Batch markers that were ripened stay ripe. During or after teardownRetireRefs, each
+// settled object is watched by its ref or by a reap-check, and the slots by their chain's trim-check.
+// After the first teardownPurge the final marker watches the tombstone.
 //
 // Stars never write the row producer/{id}, which is for a producer handle (TD10).
 type Teardown struct {

@@ -19,21 +19,35 @@ import (
 // raises trimmed. Only then does rewritten rise again: if every pass raised it, a busy
 // chain would renew the grace of its slots for ever (finding F9).
 //
-// M is due/trimcheck/{at}~{star}~{epoch}.
+// M is due/trimcheck/{at}~{star}~{epoch}. The row trim holds trimmed, rewritten and rewrittenAt.
 //
-//  1. Read const (absent → resolve), head and trim.
-//  2. If trimmed < rewritten and the grace has not passed:
-//     { M@ ; −M, +due/trimcheck/{rewrittenAt+ReadGrace} }, and stop. A rewrittenAt more than one grace
-//     ahead came from a wrong clock, and is reset to now.
-//  3. If trimmed < rewritten and now ≥ rewrittenAt + ReadGrace: delete [trimmed, rewritten) from every
-//     store of the set, a page at a time. After each fully deleted page:
-//     { trim@ ; +trim{trimmed = end of page} }. Only a range's first page waits for the backups (see
-//     afterPage).
-//  4. Once trimmed = rewritten (F9), read the chain's first due/denorm row. The target is its first
-//     slot or the checkpoint, whichever is lower. The head is not compared: it was read before the
-//     markers, and the checkpoint never falls (decision 0007).
-//  5. If target > rewritten: { trim@, M@ ; +trim{rewritten=target, rewrittenAt=now}, −M,
-//     +due/trimcheck/{now+ReadGrace} }. Otherwise { M@ ; −M }.
+//   - trimReadChain, trimReadCheckpoint, trimReadCursors only read. If the chain is gone, trimResolve
+//     follows.
+//   - trimChoosePass goes to trimFindOwed if trimmed = rewritten, and otherwise to trimComeBack if the
+//     grace is not over. A rewrittenAt more than one grace ahead came from a wrong clock:
+//     trimRaiseRewritten resets it to now.
+//   - trimAskFloor ends the run, and leaves M as it is, unless the backups cover the row trim. Only a
+//     range's first page waits for them (see afterPage).
+//   - trimDeleteSlots deletes one page of [trimmed, rewritten) from every store of the chain.
+//   - trimRaiseTrimmed follows if every delete has succeeded:
+//     { trim@ ; +trim{trimmed = end of page} }. These two steps repeat until trimmed = rewritten.
+//   - trimFindOwed reads the chain's first batch marker. The target is its first slot or the
+//     checkpoint, whichever is lower. The head is not compared: it was read before the markers, and
+//     the checkpoint never falls (decision 0007).
+//
+// One of these steps ends the duty:
+//
+//   - trimRaiseRewritten, if the target is above rewritten:
+//     { M@, trim@ ; −M, +trim{rewritten=target, rewrittenAt=now}, +M at GraceEnd(now) }.
+//   - trimComeBack: { M@ ; −M, +M at rewrittenAt+ReadGrace }.
+//   - trimPassHeld, if that batch waits for missing or damaged slots. It deletes the rewritten slots
+//     beyond the batch by the same steps, with a second pair of cursors (trimAhead).
+//   - trimResolve otherwise: { M@ ; −M }. Any absorbed slots that remain are watched by the first
+//     batch marker, whose rewrite arms another trim-check.
+//
+// A crash before the last transaction leaves M, which watches the rewritten slots. During or after
+// trimDeleteSlots, some slots from trimmed on are already gone: the next run deletes that page again,
+// and deleting an absent slot succeeds. After trimRaiseTrimmed it continues with the next page.
 type TrimCheck struct {
 	task
 	step       trimStep

@@ -3,7 +3,7 @@
 // effect, nova verify a live cluster.
 //
 // The laws share no decision with the machines that they judge: they read keys and
-// bytes on a code path of their own.
+// bytes on a code path of their own. Only some waits of markers come from package plan.
 //
 //	0  every row and object decodes, and stands under a key that the keyspace knows
 //	1  no bytes without a watcher; no watcher where no duty looks for it
