@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"nova/core"
+	"nova/internal/shipped"
 )
 
 // DrawDials draws the dials of a run. Times are seconds instead of minutes and hours, parts have a
@@ -103,9 +104,9 @@ func (s *Sim) drawProductionDials() bool {
 	if !likeProduction(s.choose) || s.Restores || s.NoBackups || s.choose("production dials", 15) > 0 {
 		return false
 	}
-	d := core.SpecDials()
-	d.AbsorbEvery, d.SettleBatch, d.StagedBytes, d.Shards = 5000, 256, 1<<30, s.Dials.Shards
-	s.Dials, s.Options.ProductionDials, s.Options.LosesMetastore = d.InProduction(), true, false
+	d := shipped.Running()
+	d.StagedBytes, d.Shards = 1<<30, s.Dials.Shards
+	s.Dials, s.Options.ProductionDials, s.Options.LosesMetastore = d, true, false
 	return true
 }
 
@@ -115,7 +116,7 @@ func (s *Sim) Space() core.Space {
 	return core.Space{InUse: s.World.Meta.InUse(), Quota: 16 * s.Dials.StagedBytes, MostRows: s.Options.MostRows}
 }
 
-// drawExtremes sets each width, page and batch to 1, or to what production has. Only with such
+// drawExtremes sets each width, page and batch to 1, or to the specification's. Only with such
 // dials is a transaction ever full, or does a page hold all rows.
 func drawExtremes(t *Tape, d *core.Dials) {
 	spec := core.SpecDials()

@@ -6,12 +6,13 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/core/protocol"
 )
 
 // damageWatch follows the rows of damage/ (docs/decisions/0160-damage.md). The auditor that holds
 // shard 0 reads them every Dials.DamageEvery. It checks those that are new or accepted at once, and
-// all of them every Dials.GateRetry. So a row goes when its object is back or no longer needed.
+// all of them after plan.BetweenDamageChecks. So a row goes when its object is back or no longer needed.
 // Whatever fails is left to the next pass.
 type damageWatch struct {
 	task
@@ -42,7 +43,7 @@ func (d *damageWatch) Step(t core.Turn, e *core.Env) {
 				return
 			}
 			d.checked, d.step = d.newest, damageReadRows
-			if t.Now >= d.fullPass+e.Dials.GateRetry || t.Now < d.fullPass {
+			if t.Now >= d.fullPass+plan.BetweenDamageChecks(&e.Dials) || t.Now < d.fullPass {
 				d.checked, d.fullPass = core.Version{}, t.Now
 			}
 			d.after, _ = keys.DamageRange()

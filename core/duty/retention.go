@@ -342,7 +342,7 @@ func (d *Retention) nextExpiry(now core.Ms, dials *core.Dials) core.Ms {
 	maxAge := d.stream.Val.MaxAge
 	next := now + maxAge
 	if minAge := d.stream.Val.DeleteOnEmpty; minAge > 0 && d.from > 0 { // The marker goes soon after its stream.
-		next = min(next, now+minAge+dials.GateRetry)
+		next = min(next, now+minAge+plan.BetweenEmptyChecks(dials))
 	}
 	if d.rest.Rev != 0 {
 		next = max(plan.NextExpiry(&d.rest.Ref, maxAge), now+1)

@@ -84,7 +84,7 @@ func (d *emptyCheck) run(t core.Turn, e *core.Env, due *Due, id uint64) core.Ver
 		case emptyAskLeader:
 			return d.do(t, func() core.Op {
 				hint := core.Put(keys.EmptyHint(id), format.EncodeNumber(writer.Epoch))
-				return due.Resolve(hint, plan.EmptyMarker(&e.Dials, id, plan.NextTick(stream, e.Dials.GateRetry, t.Now)))
+				return due.Resolve(hint, plan.EmptyMarker(&e.Dials, id, plan.NextTick(stream, plan.BetweenEmptyChecks(&e.Dials), t.Now)))
 			})
 		case emptyComeBack: // A hint is left if the deadline has moved. No star drops one of an ended epoch.
 			return d.do(t, func() core.Op {

@@ -47,9 +47,6 @@ func SpanBudget(s core.Space) int64 {
 // two undo windows, so with a long window, more frequent rounds would add more rows than they free.
 func rowBudget(s core.Space) int64 { return max(s.MostRows/3, s.InUse/4/spanBytes) }
 
-// SmallChunk is the length below which a chunk is not worth a request of its own.
-func SmallChunk(d *core.Dials) int64 { return d.SizeTrigger / 32 }
-
 // SlotWeight is what a slot counts towards Dials.BacklogBytes. It bounds the memory of the star, and
 // the bytes that the rewrite of one batch stages.
 func SlotWeight(d *core.Dials, footer format.Footer) (weight int64) {
@@ -85,7 +82,7 @@ type Backlog struct {
 	Lingered   bool   // a batch is older than its linger
 
 	// Slots are deleted in order, so the first batch pins all later ones, even those that are rewritten.
-	old         bool   // a batch is older than the time between two rounds
+	old         bool   // a batch is older than mayPinFor
 	pinned      int64  // bytes of the slots from the first batch up to end
 	end         uint64 // the slot after those that are counted
 	smallChunks int64  // of the batches, at least
@@ -95,7 +92,7 @@ type Backlog struct {
 func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core.Ms) {
 	l.From, l.Last = cmp.Or(l.From, key), key
 	l.Lingered = l.Lingered || now >= Ready(d, b.Class, b.Birth, true)
-	l.old = l.old || now >= b.Birth+BetweenRounds(d)
+	l.old = l.old || now >= b.Birth+mayPinFor(d)
 	var spans int64
 	for i := range b.Slots {
 		footer := b.Slots[i].Footer
@@ -213,6 +210,3 @@ func isSpread(d *core.Dials, rows []RefRow, reach uint64) bool {
 	}
 	return d.SpreadSlots > 0 && slots >= d.SpreadSlots && (reach == 0 || last-rows[0].Spans[0].Slot < max(reach, leastReach))
 }
-
-// BetweenRounds is the least time between two rounds of rewrites that deletions cause on a busy chain.
-func BetweenRounds(d *core.Dials) core.Ms { return 6 * d.GateRetry }

@@ -10,10 +10,6 @@ import (
 // time that follows from the descriptor, so that others can find it. The absorb that ends the pause
 // has it woken. If that is missed, records are deleted late, and never early.
 
-// IdlePeriod is six hours, unless the read grace is shorter than by default. It rests on dials that all
-// processes agree on.
-func IdlePeriod(d *core.Dials) core.Ms { return d.RetentionWait(min(72*d.ReadGrace, 12*3_600_000)) / 2 }
-
 // MaySleep reports whether a stream's policy is shorter than the sleep of its marker.
 func MaySleep(d *core.Dials, s *format.Stream) bool {
 	return s.MaxAge > 0 && s.MaxAge < IdlePeriod(d)

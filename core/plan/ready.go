@@ -28,12 +28,6 @@ func RipeByLinger(d *core.Dials, b *format.BatchMarker, now core.Ms) bool {
 	return b.Crossing && now < Ready(d, b.Class, b.Birth, false)
 }
 
-// IsOverdue reports whether a batch marker has been ripe for so long that its chain must catch up: for
-// half the time between two rounds.
-func IsOverdue(d *core.Dials, b *format.BatchMarker, now core.Ms) bool {
-	return now-b.Ready >= BetweenRounds(d)/2
-}
-
 // Backoff is how long a marker waits after a failure. The wait doubles with each
 // attempt, up to BackoffMax.
 func Backoff(d *core.Dials, attempts format.Attempts) core.Ms {

@@ -77,7 +77,7 @@ func (m *Emptiness) Deadline() core.Ms {
 func (m *Emptiness) Delete(d *core.Dials, id uint64, now core.Ms) []core.Write {
 	writes := append(Tombstone(d, id, m.Stream, m.name, now), core.If(m.Writer.Version), core.Del(keys.EmptyHint(id)))
 	// The duty has left this marker beside the hint, in case the leader does not act.
-	fallback := plan.EmptyMarker(d, id, plan.NextTick(&m.Stream.Val, d.GateRetry, now))
+	fallback := plan.EmptyMarker(d, id, plan.NextTick(&m.Stream.Val, plan.BetweenEmptyChecks(d), now))
 	writes = append(writes, core.Del(fallback.Version.Key))
 	return append(writes, plan.NoticeIfEnabled(m.notices, id)...)
 }

@@ -116,7 +116,7 @@ func (m *expiry) advance(t core.Turn, e *core.Env, s *Star, id uint64) bool {
 				return v != core.Working
 			case !m.rows.Empty || t.Now < m.rows.Deadline() || m.rows.Writer.Val.Epoch != s.chain.Epoch:
 				m.step = expiryDropHint
-			case s.expiries.isInUse(id): // The duty leaves another hint after GateRetry.
+			case s.expiries.isInUse(id): // The duty leaves another hint after plan.BetweenEmptyChecks.
 				m.step = expiryDropHint
 			case s.release(id, m.rows.Writer.Val.End):
 				s.claims.noteRelease(m.rows.Writer.Rev)

@@ -15,6 +15,7 @@ import (
 	"nova/core/duty"
 	"nova/core/keys"
 	"nova/core/transcript"
+	"nova/internal/shipped"
 	"nova/prod/daemon/internal/auditlog"
 	"nova/prod/exec"
 	"nova/prod/internal/pressure"
@@ -51,8 +52,6 @@ type Auditor struct {
 	err    error
 }
 
-const defaultCache = 256 << 20
-
 // StartAuditor starts an auditor. It runs until Close or Kill, or its machine
 // breaks a contract; Done says so.
 func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
@@ -63,7 +62,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		return nil, errors.New("start an auditor: it has no name")
 	}
 	if cfg.Cache <= 0 {
-		cfg.Cache = defaultCache
+		cfg.Cache = shipped.FetchCache
 	}
 	if cfg.Tally == nil {
 		cfg.Tally = &Tally{}
@@ -108,9 +107,9 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
 	a.diary.Process = a.host.env.Process
-	a.host.env.Dials.StagedBytes = cfg.Cache / 2
-	if staging != nil { // The rest is for the slots that come while a chain is rewritten.
-		a.host.env.Dials.StagedBytes = max(cfg.Cache/2, cfg.StagingBytes/8*7)
+	a.host.env.Dials.StagedBytes = shipped.StagedBytes(cfg.Cache, 0)
+	if staging != nil {
+		a.host.env.Dials.StagedBytes = shipped.StagedBytes(cfg.Cache, cfg.StagingBytes)
 	}
 	c.auditing.begin(a.diary)
 	ctx, cancel := context.WithCancelCause(context.Background())

@@ -1,14 +1,12 @@
 package daemon
 
-import "nova/core"
+import (
+	"nova/core"
+	"nova/internal/shipped"
+)
 
-// DefaultDials are the dials of a process without flags: the specification's, except that a star
-// absorbs less often. The leader serves what is not absorbed, and the metastore gets a fifth of the writes.
-func DefaultDials() core.Dials {
-	d := core.SpecDials()
-	d.AbsorbEvery, d.SettleBatch = 5000, 256
-	return d
-}
+// DefaultDials are the dials of a process without flags.
+func DefaultDials() core.Dials { return shipped.Dials() }
 
 // Local is the dials of a cluster that lives in one process, over stores on
 // loopback: the demo's and nova dev's. Everything that takes minutes or hours

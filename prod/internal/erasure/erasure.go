@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/internal/human"
+	"nova/internal/shipped"
 )
 
 // Outlook is what deletion depends on. A time is 0 if it does not apply, or is not known.
@@ -67,7 +68,7 @@ func (o *Outlook) backupWait() core.Ms {
 // for some further rounds of one window each. Every round also waits for backups.
 func (o *Outlook) Gone(due core.Ms, rounds int) Estimate {
 	e := Estimate{At: max(due+o.backupWait(), o.Now)}
-	if usual := core.SpecDials().ReadGrace; o.Window > usual {
+	if usual := shipped.Dials().ReadGrace; o.Window > usual {
 		e.delay("the undo window of %s keeps dead bytes for up to twice that time: a restart with a lower --undo-window frees them sooner",
 			human.Span(time.Duration(o.Window)*time.Millisecond))
 	}

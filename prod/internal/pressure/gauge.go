@@ -14,13 +14,14 @@ import (
 
 	"nova/core"
 	"nova/internal/remedy"
+	"nova/internal/shipped"
 )
 
 // Source is exec.MeasuredDatabase.MemberSpace.
 type Source func(context.Context) (member uint64, space core.Space, alarm bool, err error)
 
 // DefaultQuota is that of etcd.
-const DefaultQuota = 2 << 30
+const DefaultQuota = shipped.EtcdQuota
 
 const (
 	sampleEvery = time.Second

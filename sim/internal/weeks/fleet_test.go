@@ -10,6 +10,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/loads"
 	"nova/sim"
 	"nova/sim/world"
@@ -33,8 +34,8 @@ type fleet struct {
 // runFleet runs a load, and holds it to the general bounds.
 func runFleet(t *testing.T, load *loads.Load, shards int) *fleet {
 	t.Helper()
-	d := core.SpecDials()
-	d.AbsorbEvery, d.SettleBatch, d.AgeCap[core.Standard] = 5*second, 256, load.AgeCap
+	d := shipped.Dials()
+	d.AgeCap[core.Standard] = load.AgeCap
 	d.Shards, d.PollEvery = shards, max(d.PollEvery, load.For/1000)
 	d.SessionTTL, d.StagedBytes = 3*d.PollEvery, load.Quota/16 // See sim.Sim.Space.
 	f := &fleet{cluster: &cluster{Load: Load{Cache: productionBytes}}, steps: load.Steps(), stars: make([]*sim.Proc, load.Stars)}

@@ -1,0 +1,55 @@
+package plan
+
+import (
+	"nova/core"
+	"nova/core/format"
+)
+
+// This file has the thresholds that are no dials. Each has its own value in production, and shrinks
+// with the dials of the simulator and of nova dev, so that their runs reach it.
+
+const minute = core.Ms(60_000)
+
+// scaled returns a time of production unchanged, unless the dials count in seconds where production's count
+// in minutes. Then it shortens the time as much as Dials.GateRetry is shorter than five minutes.
+func scaled(d *core.Dials, usual core.Ms) core.Ms {
+	if d.GateRetry >= minute {
+		return usual
+	}
+	return usual * d.GateRetry / (5 * minute)
+}
+
+// BetweenRounds is the least time between two rounds of rewrites that deletions cause on a busy chain.
+// A round rewrites every stream of the chain, so steady deletions must share one.
+func BetweenRounds(d *core.Dials) core.Ms { return scaled(d, 30*minute) }
+
+// mayPinFor is how long a batch of small chunks may keep bulk slots from being deleted. Freeing them
+// also takes a round of rewrites.
+func mayPinFor(d *core.Dials) core.Ms { return scaled(d, 30*minute) }
+
+// IsOverdue reports whether a batch marker has been ripe for so long that its chain must catch up
+// before the next round: for half the time between two.
+func IsOverdue(d *core.Dials, b *format.BatchMarker, now core.Ms) bool {
+	return now-b.Ready >= BetweenRounds(d)/2
+}
+
+// BetweenDamageChecks is how often an auditor checks every damaged object again. A check reads the
+// object, and an operator who has put it back waits for the next one.
+func BetweenDamageChecks(d *core.Dials) core.Ms { return scaled(d, 5*minute) }
+
+// BetweenEmptyChecks is how soon the retention duty returns to an empty stream that it could not delete
+// yet. The stream's star usually deletes it sooner.
+func BetweenEmptyChecks(d *core.Dials) core.Ms { return scaled(d, 5*minute) }
+
+// IdlePeriod is how long the retention marker of a stream without refs sleeps: six hours, unless the read
+// grace is shorter than by default. Others must find the marker, so it rests on dials that all processes agree on.
+func IdlePeriod(d *core.Dials) core.Ms { return d.RetentionWait(min(72*d.ReadGrace, 12*60*minute)) / 2 }
+
+// SmallChunk is the length below which a chunk is not worth a request of its own: 256 KiB. A stream
+// of such chunks would need more than 32 requests for an object of Dials.SizeTrigger.
+func SmallChunk(d *core.Dials) int64 { return d.SizeTrigger / 32 }
+
+// LargeChunk is the length from which a rewrite reads a chunk by its range, together with the chunks that
+// touch it. For a shorter one it fetches the whole slot into the cache. The warm set, the host's reader and
+// its cache all use this threshold: a chunk that one calls small and another large costs a fetch of its slot.
+func LargeChunk(d *core.Dials) int64 { return max(SmallChunk(d), 1<<10) }

@@ -1,0 +1,20 @@
+package plan
+
+import (
+	"testing"
+
+	"nova/core"
+)
+
+func TestThresholdsShrinkOnlyWithDialsOfSeconds(t *testing.T) {
+	usual := [...]core.Ms{30 * minute, 30 * minute, 5 * minute, 5 * minute}
+	for retry, want := range map[core.Ms][4]core.Ms{
+		5 * minute: usual, 5 * minute / 2: usual, 10 * minute: usual,
+		400: {2400, 2400, 400, 400},
+	} {
+		d := &core.Dials{GateRetry: retry}
+		if got := [...]core.Ms{BetweenRounds(d), mayPinFor(d), BetweenDamageChecks(d), BetweenEmptyChecks(d)}; got != want {
+			t.Errorf("with a teardown's retry after %d ms, the thresholds are %v, want %v", retry, got, want)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+// Package shipped holds the settings of a server without flags. The flags' defaults, the seeds that run
+// production's dials, and the simulated weeks all take them from here, so change a default only here.
+//
+// Most dials belong to a process, and may differ between the servers of a cluster. Those of
+// format.Agreement belong to the cluster, which stores them at its creation: a new default for one
+// of them would keep existing clusters from starting. Thresholds that follow from the dials are in
+// core/plan/thresholds.go.
+package shipped
+
+import (
+	"time"
+
+	"nova/core"
+)
+
+// Dials returns the specification's dials with production's departures. A host applies its flags to
+// them, and then adds its periodic work by core.Dials.InProduction.
+func Dials() core.Dials {
+	d := core.SpecDials()
+	// The leader serves what is not absorbed, so a star can give the metastore a fifth of the writes.
+	d.AbsorbEvery, d.SettleBatch = 5000, 256
+	return d
+}
+
+// Running returns Dials with the periodic work of a host: backups, sweeps and the poll for damage.
+func Running() core.Dials {
+	d := Dials()
+	return d.InProduction()
+}
+
+// TakeOverBackupEvery replaces Dials.BackupEvery with --take-over. It is short, so that the next
+// server has fewer slots to absorb.
+const TakeOverBackupEvery = time.Minute
+
+// Sizes, in bytes.
+const (
+	EtcdQuota    = 2 << 30   // etcd's own default
+	FetchCache   = 256 << 20 // an auditor's memory for the slots that rewrites read
+	StagingBytes = 2 << 30   // its file for those that do not fit there
+)
+
+// StagedBytes returns Dials.StagedBytes for an auditor's fetch cache and staging file. The rest of
+// each is for the slots that arrive while a chain is rewritten.
+func StagedBytes(cache, file int64) int64 { return max(cache/2, file/8*7) }
