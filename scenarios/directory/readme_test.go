@@ -21,8 +21,8 @@ type reader struct {
 	token  string
 	load   *fleet.Load
 
-	makeToken, copy, finish string
-	serve                   [3]string
+	makeToken, copy, finish, scrub string
+	serve                          [3]string
 }
 
 func newReader(t *testing.T, postgres bool) *reader {
@@ -34,10 +34,13 @@ func newReader(t *testing.T, postgres bool) *reader {
 	for _, found := range regexp.MustCompile("bin/nova ([^`#\n]*)").FindAllStringSubmatch(section, -1) {
 		lines = append(lines, found[1])
 	}
-	if len(lines) != 6 {
+	if len(lines) != 7 {
 		t.Fatalf("the steps have other commands than this test: %q", lines)
 	}
-	r := &reader{rig: newRig(t), makeToken: lines[0], copy: lines[2], finish: lines[4], serve: [3]string{lines[1], lines[3], lines[5]}}
+	r := &reader{
+		rig: newRig(t), makeToken: lines[0], copy: lines[2], finish: lines[4], scrub: lines[6],
+		serve: [3]string{lines[1], lines[3], lines[5]},
+	}
 	r.stores = fleet.Start(t, r.nova, fleet.Config{NoInit: true, Postgres: postgres, Buckets: []string{"my-streams"}})
 	token, err := r.Command(r.nova, r.args(r.makeToken)...).Output()
 	must(t, err)
@@ -98,7 +101,7 @@ func (r *reader) firstTwoSteps() {
 	r.offer(r.load, 20)()
 	r.refused(r.process(r.serve[1]), "in use")
 	r.paste(false, "records no move", r.finish)
-	r.paste(true, "are those in directory "+r.path("data/objects"), "verify --data data")
+	r.paste(true, "are those in directory "+r.path("data/objects"), r.scrub)
 	r.awaitStatus("data", "in s3://my-streams, made ")
 	local.Stop()
 	r.refused(r.process("serve --data "+r.path("new")+" --bucket local=s3://my-streams --take-over"), "first start it with its --data")
@@ -107,7 +110,7 @@ func (r *reader) firstTwoSteps() {
 	}
 
 	moved := r.step(r.serve[1])
-	r.paste(true, "are those in s3://my-streams", "verify --data data")
+	r.paste(true, "are those in s3://my-streams", r.scrub)
 	r.paste(true, "is removed", r.finish)
 	if left := r.files("data/objects"); left != nil {
 		r.t.Errorf("the move is finished, and %s is left", left)
