@@ -26,7 +26,7 @@ const (
 
 var ErrDeclined = errors.New("nothing was changed")
 
-// MayAsk gives a command that calls askToDrop the flag that answers it.
+// MayAsk gives a command that calls AskToDrop the flag that answers it.
 func MayAsk(c *cobra.Command) *cobra.Command {
 	c.Flags().BoolP("yes", "y", false, "at a terminal, do not ask for confirmation")
 	return c
