@@ -197,7 +197,7 @@ func (w *worker) report(n client.Notice) {
 		isTrue = w.rolledBack
 	case client.Lost:
 		isTrue = false
-	case client.Unlisted, client.ReadFailed, client.ListFailed:
+	case client.Unlisted, client.ReadFailed, client.ListFailed, client.NoStreams:
 	}
 	if !isTrue {
 		w.Errorf("the worker wrongly reports: %v", n)

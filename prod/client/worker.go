@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"nova/internal/human"
@@ -30,6 +31,9 @@ type Worker struct {
 	// Flush, unless nil, makes the results of Handle durable. It is called before positions are saved.
 	// An error ends the work, and the records since the last Flush are delivered again by the next.
 	Flush func() error
+	// Room, unless nil, returns how many more records Handle can take before the next Flush. When it returns 0,
+	// the worker flushes and saves at once. Otherwise it does so every second, and when it has caught up.
+	Room func() int
 	// Report is told of all that is skipped, repeated or delayed.
 	Report func(Notice)
 }
@@ -47,16 +51,23 @@ const (
 // Without Follow, the error is nil if every stream was read up to its listed tail. With Follow, Work returns
 // the error of ctx when that ends. It then outlasts any outage that begins after the first list.
 func (c *Client) Work(ctx context.Context, w Worker) error {
+	return c.workOn(ctx, positions.System{}, w)
+}
+
+func (c *Client) workOn(ctx context.Context, disk positions.Disk, w Worker) error {
 	if w.Positions == "" || w.Handle == nil || w.Report == nil {
 		return errors.New("a worker needs Positions, Handle and Report")
 	}
-	file, err := positions.Open(w.Positions)
+	if w.Room == nil {
+		w.Room = func() int { return math.MaxInt }
+	}
+	file, err := positions.Open(disk, w.Positions)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &work{Worker: w, c: c, file: file, behind: map[string]*backlog{}, results: make(chan readResult, maxReading)}
+	r := &work{Worker: w, c: c, file: file, isFirstRun: file.Cluster == "", behind: map[string]*backlog{}, results: make(chan readResult, maxReading)}
 	err = r.run(ctx)
 	unsaved := cmp.Or(r.save(), file.Close())
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) { // The caller expects that error, and would miss the other.
@@ -71,20 +82,22 @@ type work struct {
 	c    *Client
 	file *positions.File
 
-	listed   bool                // a page of a list has come
-	behind   map[string]*backlog // by the streams' ids
-	queue    []*backlog          // those that wait for their next read
-	retries  []*backlog          // the same, if their last read has failed
-	reading  int
-	retrying int // how many of those reads are retries
-	results  chan readResult
+	isFirstRun bool                // the file of positions is new
+	listed     bool                // a page of a list has come
+	listCost   time.Duration       // how long the servers have worked on the last list
+	stuckSince time.Time           // when only failing streams were left; zero once one of them is read
+	behind     map[string]*backlog // by the streams' ids
+	queue      []*backlog          // those that wait for their next read
+	retries    []*backlog          // the same, if their last read has failed
+	reading    int
+	retrying   int // how many of those reads are retries
+	results    chan readResult
 
 	saved   time.Time
 	unsaved error // why a save has failed; no later one is tried
 }
 
 func (r *work) run(ctx context.Context) error {
-	var drained time.Time // when a worker that does not follow first had nothing to read
 	for {
 		began := time.Now()
 		switch err := r.list(ctx); {
@@ -96,14 +109,17 @@ func (r *work) run(ctx context.Context) error {
 		default:
 			r.Report(Notice{Kind: ListFailed, Err: err})
 		}
-		took := time.Since(began)
-		nextList := time.Now().Add(max(listEvery-took, took)) // Long lists take at most half of the time.
+		if err := r.save(); err != nil { // The next run must know the listed tails, even if Handle fails.
+			return err
+		}
+		// Long lists take at most half of the time, and even a slow save leaves some for reads.
+		nextList := time.Now().Add(max(listEvery-time.Since(began), r.listCost, listEvery/2))
 		if err := r.readQueue(ctx, nextList); err != nil {
 			return err
 		}
 		if !r.Follow {
-			drained = cmp.Or(drained, time.Now())
-			if mayPass, err := r.failures(); !mayPass || time.Since(drained) >= r.c.patience {
+			r.stuckSince = cmp.Or(r.stuckSince, time.Now())
+			if mayPass, err := r.failures(); !mayPass || time.Since(r.stuckSince) >= r.c.patience {
 				return err
 			}
 		}
@@ -129,6 +145,7 @@ func (r *work) readQueue(ctx context.Context, until time.Time) error {
 			return ctx.Err()
 		case <-due:
 			return nil
+		case <-time.After(saveEvery - time.Since(r.saved)): // A read that hangs must not delay the save.
 		case result := <-r.results:
 			r.reading--
 			if result.of.failures > 0 {
@@ -137,7 +154,7 @@ func (r *work) readQueue(ctx context.Context, until time.Time) error {
 			if err := ctx.Err(); err != nil { // The read has failed for no other reason.
 				return err
 			}
-			if err := r.take(result); err != nil {
+			if err := r.take(ctx, result); err != nil {
 				return err
 			}
 		}
@@ -173,11 +190,13 @@ func (r *work) beginReads(ctx context.Context) {
 			return
 		}
 		p, _ := r.file.Get(b.ID)
+		b.readAt = time.Now()
 		go func() { r.results <- r.c.readBacklog(ctx, r.Basin, b, p) }()
 	}
 }
 
 func (r *work) save() error {
+	defer func() { r.saved = time.Now() }()
 	if r.unsaved != nil || !r.file.Changed() {
 		return r.unsaved
 	}
@@ -187,7 +206,6 @@ func (r *work) save() error {
 	if r.unsaved == nil {
 		r.unsaved = r.file.Save()
 	}
-	r.saved = time.Now()
 	return r.unsaved
 }
 

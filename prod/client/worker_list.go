@@ -39,12 +39,20 @@ func (c *Client) listTails(ctx context.Context, basin string, l s2.List) (page s
 	return page, errNoTails
 }
 
+// maxPageCost is the most that a page adds to the cost of a list. A slower one has waited for the end of an outage,
+// and a pause for as long would double that outage.
+const maxPageCost = time.Second
+
 // list queues the streams that have grown, and forgets those that are deleted.
 func (r *work) list(ctx context.Context) error {
 	var origin s2.ListOrigin
 	seen, uniform := map[string]bool{}, true
+	isFirst := !r.listed
+	r.listCost = 0
 	for l, more := (s2.List{Prefix: r.Prefix, Limit: sizes.Limit(s2.MaxPage, 2)}), true; more; {
+		began := time.Now()
 		page, err := r.c.listTails(ctx, r.Basin, l)
+		r.listCost += min(time.Since(began), maxPageCost)
 		if err != nil {
 			return fmt.Errorf("list the streams of basin %s: %w", r.Basin, err)
 		}
@@ -60,26 +68,34 @@ func (r *work) list(ctx context.Context) error {
 		}
 	}
 	if uniform { // A restore or a change of the token between two pages could hide a stream.
-		r.forgetAllBut(seen, origin.Scope)
+		r.forgetAllBut(seen, origin)
+	}
+	if isFirst && len(seen) == 0 {
+		r.Report(Notice{Kind: NoStreams})
 	}
 	return nil
 }
 
 // compare queues a listed stream if it has new records, or if its position must be checked.
 func (r *work) compare(s s2.StreamTail, origin s2.ListOrigin) {
-	b := r.behind[s.ID]
-	if b != nil && b.queued {
+	p, known := r.file.Get(s.ID)
+	tail := minTail(s)
+	if b := r.behind[s.ID]; b != nil && b.queued {
+		if b.origin == origin {
+			p.Listed = tail
+			r.file.Put(p)
+		}
 		return
 	}
-	p, known := r.file.Get(s.ID)
 	if created := s.CreatedAt.UnixMilli(); !known || p.Created != created {
 		if p.Next > 0 { // A restored copy has given the id out again.
-			r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next})
+			r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next, Missed: true})
+		} else if known {
+			r.forget(p, true)
 		}
 		p = positions.Position{ID: s.ID, Created: created}
 	}
-	p.Stream, p.Scope = s.Name, origin.Scope
-	tail := minTail(s)
+	p.Stream, p.Scope, p.Listed = s.Name, origin.Scope, tail
 	switch {
 	case p.Next == 0, tail == p.Next && s.LastTimestamp == p.Timestamp:
 		p.Generation = origin.Generation
@@ -91,6 +107,7 @@ func (r *work) compare(s s2.StreamTail, origin s2.ListOrigin) {
 		delete(r.behind, s.ID)
 		return
 	}
+	b := r.behind[s.ID]
 	if b == nil || b.origin != origin {
 		b = &backlog{origin: origin}
 		r.behind[s.ID] = b
@@ -109,12 +126,12 @@ func minTail(s s2.StreamTail) uint64 {
 }
 
 // forgetAllBut forgets the streams that a complete list lacks. Those of another scope may only be out of sight.
-func (r *work) forgetAllBut(seen map[string]bool, scope string) {
+func (r *work) forgetAllBut(seen map[string]bool, origin s2.ListOrigin) {
 	for p := range r.file.All() {
 		switch b := r.behind[p.ID]; {
 		case seen[p.ID], b != nil && b.queued: // A read finds out.
-		case p.Scope == scope:
-			r.forget(p)
+		case p.Scope == origin.Scope:
+			r.forget(p, p.Generation != origin.Generation)
 		case p.Scope != "":
 			r.Report(Notice{Kind: Unlisted, Stream: p.Stream, ID: p.ID, From: p.Next, To: p.Next})
 			p.Scope = ""
@@ -124,12 +141,12 @@ func (r *work) forgetAllBut(seen map[string]bool, scope string) {
 	}
 }
 
-func (r *work) forget(p positions.Position) {
-	unread := Notice{Kind: Deleted, Stream: p.Stream, ID: p.ID, From: p.Next, To: p.Next}
-	if b := r.behind[p.ID]; b != nil {
-		unread.To = max(p.Next, minTail(b.StreamTail))
-	}
-	r.Report(unread)
+// forget drops a stream that is gone. If the cluster was restored since it was last seen, nobody may have deleted it.
+func (r *work) forget(p positions.Position, restored bool) {
+	r.Report(Notice{
+		Kind: Deleted, Stream: p.Stream, ID: p.ID, From: p.Next, To: max(p.Next, p.Listed),
+		Restored: restored, Missed: restored || p.Listed > p.Next,
+	})
 	r.file.Remove(p.ID)
 	delete(r.behind, p.ID)
 }

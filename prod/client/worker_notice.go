@@ -9,9 +9,14 @@ import (
 // Notice is something that a Worker has skipped, repeats or waits for.
 type Notice struct {
 	Kind       NoticeKind
-	Stream, ID string // empty for ListFailed
+	Stream, ID string // empty for ListFailed and NoStreams
 	From, To   uint64 // the records from From up to, but not including, To
 	Err        error  // of ReadFailed and ListFailed
+	// Restored says of a Deleted stream that it has vanished across a restore: a restored copy may lack it.
+	Restored bool
+	// Missed says that the worker's results lack records, or that a restore may have lost some. It is false for
+	// trimmed beginnings under a new file of positions, and for a deletion without known unread records.
+	Missed bool
 }
 
 // NoticeKind says what has happened.
@@ -39,6 +44,8 @@ const (
 	ReadFailed
 	// ListFailed says that the streams cannot be listed. The worker tries again.
 	ListFailed
+	// NoStreams says that the first list is empty, as it is with a wrong basin or prefix.
+	NoStreams
 )
 
 // String returns a text that is safe for a terminal.
@@ -50,6 +57,9 @@ func (n Notice) String() string {
 	case Lost:
 		return fmt.Sprintf("%s: %s are permanently lost", name, records)
 	case Deleted:
+		if n.Restored {
+			return fmt.Sprintf("%s is gone after a restore, and may be lost: it was deleted, or a restored copy lacks it. Records from %d on were not read", name, n.From)
+		}
 		if n.From < n.To {
 			return fmt.Sprintf("%s was deleted before %s were read", name, records)
 		}
@@ -62,6 +72,8 @@ func (n Notice) String() string {
 		return fmt.Sprintf("%s: record %d is gone, and cannot be compared after the restore: if a copy was restored, records up to there may be skipped", name, n.To-1)
 	case ReadFailed:
 		return fmt.Sprintf("%s cannot be read, and is tried again later: %s", name, human.Escape(fmt.Sprint(n.Err)))
+	case NoStreams:
+		return "no stream of the basin has the prefix"
 	default:
 		return "trying again: " + human.Escape(fmt.Sprint(n.Err))
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // backlog is a stream whose position is not at its listed tail, or must be checked.
-// Invariant: while it is queued, only take changes it or its position.
+// Invariant: while it is queued, only take changes it or moves its position.
 type backlog struct {
 	s2.StreamTail
 	origin s2.ListOrigin
@@ -21,6 +21,7 @@ type backlog struct {
 
 	failures int // of consecutive reads
 	err      error
+	readAt   time.Time // when the last read began
 	retryAt  time.Time
 }
 
@@ -63,7 +64,7 @@ func (c *Client) readBacklog(ctx context.Context, basin string, b *backlog, p po
 }
 
 // take moves a position by the result of a read, and queues the stream again if it is still behind.
-func (r *work) take(result readResult) error {
+func (r *work) take(ctx context.Context, result readResult) error {
 	b, tail := result.of, minTail(result.of.StreamTail)
 	p, _ := r.file.Get(b.ID)
 	b.queued = false
@@ -72,7 +73,7 @@ func (r *work) take(result readResult) error {
 	isLost := refusal != nil && refusal.Lost != nil
 	switch {
 	case s2.HasCode(result.err, s2.CodeStreamNotFound):
-		r.forget(p)
+		r.forget(p, false)
 		return nil
 	case !b.isChecked(p) && (result.err == nil || beyondTail || isLost):
 		p = r.check(b, p, result.batch.Records, beyondTail)
@@ -87,11 +88,13 @@ func (r *work) take(result readResult) error {
 		p = r.skip(Trimmed, p, tail)
 	default:
 		var err error
-		if p, err = r.deliver(b, p, result.batch.Records); err != nil {
+		if p, err = r.deliver(ctx, b, p, result.batch.Records); err != nil {
 			return err
 		}
 	}
-	b.failures, b.err = 0, nil
+	if b.failures > 0 {
+		b.failures, b.err, r.stuckSince = 0, nil, time.Time{}
+	}
 	switch {
 	case p.Next < tail:
 		r.enqueue(b)
@@ -108,23 +111,36 @@ func (r *work) take(result readResult) error {
 
 // deliver passes on the first consecutive records. Those from the listed tail on wait for a later list: after a
 // loss, other records could get their numbers.
-func (r *work) deliver(b *backlog, p positions.Position, records []s2.SequencedRecord) (positions.Position, error) {
+func (r *work) deliver(ctx context.Context, b *backlog, p positions.Position, records []s2.SequencedRecord) (positions.Position, error) {
 	tail, first := minTail(b.StreamTail), records[0].SeqNum
 	p = r.skip(Trimmed, p, min(first, tail))
 	n := 0
 	for n < len(records) && records[n].SeqNum == first+uint64(n) && records[n].SeqNum < tail {
 		n++
 	}
-	if n == 0 {
-		return p, nil
+	for records = records[:n]; len(records) > 0; records = records[n:] {
+		if err := ctx.Err(); err != nil {
+			return p, err
+		}
+		n = min(len(records), max(r.Room(), 1))
+		p.Next, p.Timestamp = records[n-1].SeqNum+1, records[n-1].Timestamp
+		if err := r.Handle(b.StreamTail, slices.Clip(records[:n])); err != nil {
+			return p, err
+		}
+		r.file.Put(p)
+		if r.Room() <= 0 {
+			if err := r.save(); err != nil {
+				return p, err
+			}
+		}
 	}
-	p.Next, p.Timestamp = first+uint64(n), records[n-1].Timestamp
-	return p, r.Handle(b.StreamTail, slices.Clip(records[:n]))
+	return p, nil
 }
 
 func (r *work) skip(why NoticeKind, p positions.Position, to uint64) positions.Position {
 	if to > p.Next {
-		r.Report(Notice{Kind: why, Stream: p.Stream, ID: p.ID, From: p.Next, To: to})
+		predatesWorker := why == Trimmed && p.Next == 0 && r.isFirstRun
+		r.Report(Notice{Kind: why, Stream: p.Stream, ID: p.ID, From: p.Next, To: to, Missed: !predatesWorker})
 		p.Next, p.Timestamp = to, 0
 	}
 	return p
@@ -136,7 +152,7 @@ func (r *work) check(b *backlog, p positions.Position, found []s2.SequencedRecor
 	exists := len(found) > 0 && found[0].SeqNum == p.Next-1
 	switch {
 	case beyondTail, exists && found[0].Timestamp != p.Timestamp:
-		r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next})
+		r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next, Missed: true})
 		p.Next, p.Timestamp = 0, 0
 	case !exists:
 		r.Report(Notice{Kind: Unchecked, Stream: p.Stream, ID: p.ID, To: p.Next})
@@ -150,11 +166,15 @@ func (r *work) check(b *backlog, p positions.Position, found []s2.SequencedRecor
 func (r *work) backOff(b *backlog, err error) {
 	isOutage, longest := retryable(err) && !s2.HasCode(err, s2.CodeRateLimited), 10*time.Minute
 	if isOutage {
-		longest = time.Minute
+		longest = 20 * time.Second
 	}
 	b.failures++
-	b.err, b.retryAt = err, time.Now().Add(min(time.Second<<min(b.failures, 10), longest))
-	if !retryable(err) || b.failures > 2 { // A failover is no news.
+	b.err, b.retryAt = err, b.readAt.Add(min(time.Second<<min(b.failures, 10), longest))
+	isNews := !retryable(err) || b.failures > 2 // A failover is none.
+	if isOutage {
+		isNews = b.failures%3 == 0 // That is about once a minute.
+	}
+	if isNews {
 		r.Report(Notice{Kind: ReadFailed, Stream: b.Name, ID: b.ID, Err: err})
 	}
 }

@@ -169,11 +169,15 @@ func TestAWorkerRefusesAnotherClusterAndOldServers(t *testing.T) {
 }
 
 func TestAStreamThatFailsDelaysNoOther(t *testing.T) {
-	for code, longest := range map[s2.Code]time.Duration{s2.CodeRateLimited: 10 * time.Minute, s2.CodeUnavailable: time.Minute} {
+	for code, longest := range map[s2.Code]time.Duration{s2.CodeRateLimited: 10 * time.Minute, s2.CodeUnavailable: 20 * time.Second} {
 		withStub(t, map[string]uint64{"failing": 3, "s": 2500}, func(s *stub) {
 			s.refuse = func(stream string, _ uint64) error { return map[string]error{"failing": s2.Errorf(code, "no")}[stream] }
 			s.wantError(s.work(s.Context(), false), "1 stream could not be read to the end")
-			s.wantEvents("s: records 0 to 1", "s 2-1001", "s 1002-2001", "s 2002-2499", "failing cannot be read", "failing cannot be read")
+			want := []string{"s: records 0 to 1", "s 2-1001", "s 1002-2001", "s 2002-2499", "failing cannot be read"}
+			if code == s2.CodeRateLimited { // Of an outage, only every third failure is reported.
+				want = append(want, "failing cannot be read")
+			}
+			s.wantEvents(want...)
 			s.follow()
 			time.Sleep(time.Hour)
 			s.locked(func() { clear(s.reads) })

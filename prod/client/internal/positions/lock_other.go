@@ -2,10 +2,9 @@
 
 package positions
 
-import (
-	"errors"
-	"os"
-)
+import "errors"
 
-// tryLock lets the rest of the client build where no worker can run.
-func tryLock(*os.File) (locked bool, err error) { return false, errors.ErrUnsupported }
+// TryLock lets the rest of the client build where no worker can run.
+func (systemFile) TryLock() error { return errors.ErrUnsupported }
+
+func isLocked(error) bool { return false }

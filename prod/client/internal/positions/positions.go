@@ -19,6 +19,7 @@ import (
 	"io/fs"
 	"iter"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -32,6 +33,7 @@ type Position struct {
 	Created   int64  `json:"created,omitempty"`   // in Unix milliseconds
 	Next      uint64 `json:"next"`                // the first record that is not delivered
 	Timestamp uint64 `json:"timestamp,omitempty"` // of the record before Next
+	Listed    uint64 `json:"listed,omitempty"`    // the tail in the last list, while Next is below it
 	// Generation is that of the cluster in which the stream is known to have the delivered records; 0: none.
 	Generation uint32 `json:"generation,omitempty"`
 	Scope      string `json:"scope,omitempty"` // of the last list that had the stream; "": a list of another scope lacks it
@@ -49,41 +51,48 @@ const version = 1
 type File struct {
 	Cluster string // the id of the positions' cluster; "" in a new file. Set it before the first Save.
 
-	path     string
-	lock     *os.File
-	all      map[string]Position
-	changed  map[string]bool // the ids that the next save writes
-	appended int             // lines after the snapshot
-	whole    bool            // the file exists and ends with a whole line, so a save may append
+	disk         Disk
+	path         string
+	lock         DiskFile
+	savedCluster string
+	all          map[string]Position
+	changed      map[string]bool // the ids that the next save writes
+	appended     int             // lines after the snapshot
+	whole        bool            // the file ends with a whole line, so a save may append
 }
 
-// Open locks and reads a file. One that is missing or empty has no positions.
-func Open(path string) (*File, error) {
+// Open locks and reads a file. One that is missing or empty has no positions. Open then writes a snapshot, so
+// that a worker that cannot save fails before it delivers anything.
+func Open(disk Disk, path string) (*File, error) {
 	if target, err := filepath.EvalSymlinks(path); err == nil { // Two names of a file must share the lock.
 		path = target
 	}
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s cannot hold positions: name a regular file, or one that does not exist yet", path)
 	}
-	lock, err := os.OpenFile(path+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	lock, err := disk.OpenFile(path+".lock", os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return nil, fmt.Errorf("the file of positions needs a folder that exists and is writable: %w", err)
 	}
-	f := &File{path: path, lock: lock, all: map[string]Position{}, changed: map[string]bool{}}
-	switch locked, err := tryLock(lock); {
-	case err != nil:
-		return nil, errors.Join(fmt.Errorf("lock %s (the file system must support flock): %w", lock.Name(), err), lock.Close())
-	case !locked:
+	f := &File{disk: disk, path: path, lock: lock, all: map[string]Position{}, changed: map[string]bool{}}
+	switch err := lock.TryLock(); {
+	case isLocked(err):
 		return nil, errors.Join(fmt.Errorf("another worker uses the positions in %s: stop it, or give each worker its own file", path), lock.Close())
+	case err != nil:
+		return nil, errors.Join(fmt.Errorf("lock %s.lock (the file system must support flock): %w", path, err), lock.Close())
 	}
 	if err := f.load(); err != nil {
 		return nil, errors.Join(err, lock.Close())
+	}
+	if err := f.writeSnapshot(); err != nil {
+		return nil, errors.Join(fmt.Errorf("%w. A save replaces the file, so its folder must be writable and have free space. "+
+			"In a container, mount the folder and not the file", err), lock.Close())
 	}
 	return f, nil
 }
 
 func (f *File) load() error {
-	file, err := os.Open(f.path)
+	file, err := f.disk.OpenFile(f.path, os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -91,7 +100,7 @@ func (f *File) load() error {
 	}
 	defer func() { _ = file.Close() }() // It is only read.
 	var h header
-	for lines, n := bufio.NewReader(file), 0; ; n++ {
+	for lines, n := bufio.NewReader(io.NewSectionReader(file, 0, math.MaxInt64)), 0; ; n++ {
 		line, err := lines.ReadSlice('\n')
 		atEnd, inSnapshot := errors.Is(err, io.EOF), n <= h.Positions
 		var p Position
@@ -101,7 +110,7 @@ func (f *File) load() error {
 		case atEnd && n == 0 && len(line) == 0:
 			return nil
 		case !inSnapshot && (atEnd || bytes.IndexByte(line, 0) >= 0): // A power cut can leave zeros.
-			f.Cluster, f.appended, f.whole = h.Cluster, n-1-h.Positions, len(line) == 0
+			f.Cluster = h.Cluster
 			return nil
 		case n == 0 && decode(line, &h) && h.Version == version:
 		case n == 0 && h.Version > version:
@@ -145,6 +154,9 @@ func (f *File) All() iter.Seq[Position] { return maps.Values(f.all) }
 
 // Put sets a position in memory.
 func (f *File) Put(p Position) {
+	if p.Listed <= p.Next {
+		p.Listed = 0
+	}
 	if f.all[p.ID] != p {
 		f.apply(p)
 		f.changed[p.ID] = true
@@ -155,15 +167,15 @@ func (f *File) Put(p Position) {
 func (f *File) Remove(id string) { f.Put(Position{ID: id}) }
 
 // Changed reports whether Save has something to write.
-func (f *File) Changed() bool { return len(f.changed) > 0 }
+func (f *File) Changed() bool { return len(f.changed) > 0 || f.Cluster != f.savedCluster }
 
 // Save makes the positions durable.
 func (f *File) Save() error {
-	if !f.whole || f.appended+len(f.changed) > max(len(f.all), sizes.Limit(1000, 4)) {
+	if !f.whole || f.Cluster != f.savedCluster || f.appended+len(f.changed) > max(len(f.all), sizes.Limit(1000, 4)) {
 		return f.writeSnapshot()
 	}
 	f.whole = false
-	err := writeSynced(f.path, os.O_APPEND, func(w *bufio.Writer) {
+	err := appendSynced(f.disk, f.path, 0, func(w *bufio.Writer) {
 		for id := range f.changed {
 			_, _ = w.Write(encode(cmp.Or(f.all[id], Position{ID: id})))
 		}
@@ -177,43 +189,27 @@ func (f *File) Save() error {
 
 func (f *File) writeSnapshot() error {
 	next := f.path + ".new"
-	err := writeSynced(next, os.O_CREATE|os.O_TRUNC, func(w *bufio.Writer) {
+	if err := f.disk.Unlink(next); err != nil && !errors.Is(err, fs.ErrNotExist) { // A crash can leave one.
+		return fmt.Errorf("save the positions: %w", err)
+	}
+	err := appendSynced(f.disk, next, os.O_CREATE, func(w *bufio.Writer) {
 		_, _ = w.Write(encode(header{version, f.Cluster, len(f.all)}))
 		for _, p := range f.all {
 			_, _ = w.Write(encode(p))
 		}
 	})
 	if err == nil {
-		err = os.Rename(next, f.path)
+		err = f.disk.Rename(next, f.path)
 	}
 	if err == nil {
-		err = syncFolder(filepath.Dir(f.path))
+		err = syncFolder(f.disk, filepath.Dir(f.path))
 	}
 	if err != nil {
-		_ = os.Remove(next) // It may have filled the disk.
+		_ = f.disk.Unlink(next) // It may have filled the disk.
 		return fmt.Errorf("save the positions: %w", err)
 	}
-	f.whole, f.appended, f.changed = true, 0, map[string]bool{}
+	f.whole, f.appended, f.changed, f.savedCluster = true, 0, map[string]bool{}, f.Cluster
 	return nil
-}
-
-// writeSynced returns the first error of any write, so fill need not check them.
-func writeSynced(path string, flag int, fill func(*bufio.Writer)) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|flag, 0o600)
-	if err != nil {
-		return err
-	}
-	w := bufio.NewWriterSize(file, 64<<10)
-	fill(w)
-	return cmp.Or(w.Flush(), file.Sync(), file.Close())
-}
-
-func syncFolder(path string) error {
-	folder, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return cmp.Or(folder.Sync(), folder.Close())
 }
 
 // Close releases the lock, and drops what is not saved. If all is saved it leaves only a snapshot, in which

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -27,7 +28,7 @@ func check(t *testing.T, err error) {
 
 // saved returns an open file whose snapshot has some positions.
 func saved(t *testing.T, streams int) *File {
-	f := must[*File](t)(Open(filepath.Join(t.TempDir(), "positions")))
+	f := must[*File](t)(Open(System{}, filepath.Join(t.TempDir(), "positions")))
 	f.Cluster = "c"
 	for i := range streams {
 		f.Put(Position{ID: fmt.Sprint(i), Stream: fmt.Sprint("u/\n", i), Next: 1})
@@ -41,7 +42,7 @@ func (f *File) content(t *testing.T) []byte { return must[[]byte](t)(os.ReadFile
 // reopen opens another file with some content.
 func reopen(t *testing.T, path string, content []byte) (*File, error) {
 	check(t, os.WriteFile(path, content, 0o600))
-	return Open(path)
+	return Open(System{}, path)
 }
 
 func TestASaveWritesWhatHasChanged(t *testing.T) {
@@ -85,7 +86,7 @@ func TestATornSaveOnlyRepeatsRecords(t *testing.T) {
 			torn.Put(Position{ID: "2", Stream: "later"})
 			check(t, torn.Save())
 			check(t, torn.lock.Close()) // It crashes again.
-			again := must[*File](t)(Open(path))
+			again := must[*File](t)(Open(System{}, path))
 			if !maps.Equal(again.all, torn.all) || again.Cluster != "c" {
 				t.Fatalf("after a further save, the positions of %q are %v, want %v", again.Cluster, again.all, torn.all)
 			}
@@ -121,10 +122,29 @@ func TestOpenRefuses(t *testing.T) {
 		f.path: "stop it", folder + "/link": "stop it", folder + "/folder": "name a regular file",
 		folder + "/missing/positions": "a folder that exists", folder + "/later": "use that release",
 	} {
-		if _, err := Open(path); err == nil || !strings.Contains(err.Error(), remedy) {
+		if _, err := Open(System{}, path); err == nil || !strings.Contains(err.Error(), remedy) {
 			t.Errorf("%s: %v, want %q", path, err, remedy)
 		}
 	}
 	check(t, f.Close())
-	check(t, must[*File](t)(Open(f.path)).Close())
+	check(t, must[*File](t)(Open(System{}, f.path)).Close())
+}
+
+// mountedFile is a disk on which the file of positions is a mount point.
+type mountedFile struct{ System }
+
+func (mountedFile) Rename(string, string) error { return syscall.EBUSY }
+
+func TestOpenRefusesAFileThatCannotBeReplaced(t *testing.T) {
+	f := saved(t, 1)
+	check(t, f.Close())
+	for _, content := range [][]byte{f.content(t), nil} {
+		check(t, os.WriteFile(f.path, content, 0o600))
+		if _, err := Open(mountedFile{}, f.path); err == nil || !strings.Contains(err.Error(), "mount the folder") {
+			t.Errorf("with %q: %v", content, err)
+		}
+		if after := f.content(t); !bytes.Equal(after, content) {
+			t.Errorf("the refusal has changed %q to %q", content, after)
+		}
+	}
 }
