@@ -98,12 +98,13 @@ func TestAWorkerOnTheCommandLine(t *testing.T) {
 	tier.Processes(t)
 	t.Parallel()
 	w := newWorkerShell(t)
-	const stream, worker = "nova stream -b " + workersBasin, "nova stream read -b " + workersBasin + " --prefix u/ --positions p"
+	const stream, worker = "nova stream -b " + workersBasin, "nova stream read -b " + workersBasin + " --prefix u/ --positions p --exec cat"
 	w.says(1, "nova basin create", worker)
 	w.says(0, "", "nova basin create --create-on-append "+workersBasin)
 	for flags, remedy := range map[string]string{
 		"--prefix u/": "needs --positions", "--positions p": "needs --prefix", "s --prefix u/ --positions p": "either",
 		"--prefix u/ --positions p --limit 1": "--limit is for a single stream",
+		"s --exec cat":                        "--exec needs --prefix", "--prefix u/ --positions p --exec ' '": "--exec is empty",
 	} {
 		w.says(2, remedy, stream+" read "+flags)
 	}
@@ -116,7 +117,7 @@ func TestAWorkerOnTheCommandLine(t *testing.T) {
 
 	w.says(0, "", "seq 3 | "+stream+" append u/gap && "+stream+" trim u/gap 2")
 	w.awaitTails()
-	w.says(0, "^nova: u/gap: records 0 to 1 were trimmed or have expired\nu/gap\t3\n$", worker)
+	w.says(1, "^nova: u/gap: records 0 to 1 were trimmed or have expired\nu/gap\t3\nnova: some records were gone", worker)
 
 	w.says(0, "", "head -c 32 /dev/zero | base64 > key && nova basin set --cipher aes-256-gcm "+workersBasin+
 		" && echo secret | "+stream+" append --encryption-key-file key u/encrypted && echo plain | "+stream+" append u/gap")
@@ -124,7 +125,8 @@ func TestAWorkerOnTheCommandLine(t *testing.T) {
 	w.says(1, "(?s)u/gap\tplain\n.*1 stream could not be read.*--encryption-key-file", worker)
 	w.says(0, "^u/encrypted\tsecret\n$", worker+" --encryption-key-file key")
 
-	follower := w.command("exec " + worker + " --follow")
+	piped := strings.TrimSuffix(worker, " --exec cat")
+	follower := w.command("exec " + piped + " --follow")
 	out, err := follower.StdoutPipe()
 	w.must(err)
 	w.must(follower.Start())
@@ -138,7 +140,7 @@ func TestAWorkerOnTheCommandLine(t *testing.T) {
 	w.says(0, "^$", worker)
 
 	w.says(0, "", "echo last | "+stream+" append u/gap")
-	w.says(0, "^u/gap\tlast\n$", worker+" --follow | head -1")
+	w.says(0, "^nova: warning: the output is a pipe.*\nu/gap\tlast\n$", piped+" --follow | head -1")
 	w.says(1, "p is damaged at line 2", "sed 2s/u/v/ p > q && mv q p && "+worker)
 }
 

@@ -2,7 +2,13 @@
 
 package clientcmd
 
-import "os"
+import (
+	"io/fs"
+	"os"
+)
 
-// unreadBytes returns 0: only Linux tells the writer of a pipe.
-func unreadBytes(*os.File) uint32 { return 0 }
+// hasUnread returns false: only Linux tells the writer of a pipe.
+func hasUnread(*os.File, fs.FileMode) bool { return false }
+
+// enlargePipe does nothing: only Linux can.
+func enlargePipe(*os.File) {}

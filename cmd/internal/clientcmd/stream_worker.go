@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -14,8 +16,8 @@ import (
 
 // workerFlags make nova stream read a worker.
 type workerFlags struct {
-	prefix, positions string
-	follow, asJSON    *bool
+	prefix, positions, exec string
+	follow, asJSON          *bool
 }
 
 // addWorker gives the command read its form without a name.
@@ -24,14 +26,24 @@ func (s *streamCommand) addWorker(read *cobra.Command, follow, asJSON *bool) {
 	f := read.Flags()
 	f.StringVar(&w.prefix, "prefix", "", "instead of NAME: read the new records of all streams whose names begin with this ('': all)")
 	f.StringVar(&w.positions, "positions", "", "with --prefix: `file` that keeps how far each stream has been read")
+	f.StringVar(&w.exec, "exec", "", "with --prefix: shell `command` that gets each batch of records on standard input, and accepts it by exiting with 0")
+	cmdio.OnlyOnCommandLine(f, "exec")
 	cmdio.OnlyOnCommandLine(f, "prefix") // NOVA_PREFIX may be meant for another command.
 	read.Long = read.Short + `.
 
-With --prefix P --positions FILE instead of NAME, it writes the new records of
-all streams whose names begin with P, each at least once, and with its stream's
-name. A record appears some seconds after its append.`
+To handle each new record of many streams at least once, give instead of NAME:
 
-	isWorker := func() bool { return f.Changed("prefix") || f.Changed("positions") }
+  --prefix P --positions FILE --exec CMD
+
+CMD runs once for each batch of records from the streams whose names begin
+with P. It gets them on standard input, each with its stream's name, some
+seconds after their append. If it exits with 0, FILE notes the batch as done.
+Otherwise nova exits with 1, and the next run repeats the batch.
+
+Without --exec the records go to standard output. A file gets each at least
+once. Behind a pipe, a program that stops loses what it has read ahead.`
+
+	isWorker := func() bool { return f.Changed("prefix") || f.Changed("positions") || f.Changed("exec") }
 	oneName, readOne := read.Args, read.RunE
 	read.Args = func(c *cobra.Command, given []string) error {
 		if isWorker() {
@@ -50,6 +62,10 @@ name. A record appears some seconds after its append.`
 // checkWorkerArgs runs before variables set any flag.
 func checkWorkerArgs(c *cobra.Command, given []string) error {
 	switch {
+	case c.Flags().Changed("exec") && !c.Flags().Changed("prefix"):
+		return errors.New("--exec needs --prefix P and --positions FILE, instead of a stream's name")
+	case c.Flags().Changed("exec") && strings.TrimSpace(c.Flag("exec").Value.String()) == "":
+		return errors.New("--exec is empty, and would discard every record: give a command")
 	case len(given) > 0:
 		return errors.New("give either a stream's name, or --prefix and --positions")
 	case !c.Flags().Changed("prefix"):
@@ -74,25 +90,25 @@ func (s *streamCommand) work(ctx context.Context, c *cmdio.Call, w *workerFlags)
 	if err != nil {
 		return cli.Usage(c, err)
 	}
-	ctx, stop := whileRead(ctx, c.OutOrStdout())
-	defer stop()
 	ctx, giveUp := context.WithCancel(ctx)
 	defer giveUp()
-	out := newWorkerOutput(ctx, c.OutOrStdout(), *w.asJSON)
 	var outage, harm error
-	err = cl.Work(ctx, client.Worker{
-		Basin: s.basin, Prefix: w.prefix, Positions: w.positions, Follow: *w.follow, Handle: out.print, Flush: out.flush,
+	err = w.deliver(ctx, c, cl, client.Worker{
+		Basin: s.basin, Prefix: w.prefix, Positions: w.positions, Follow: *w.follow,
 		Report: func(n client.Notice) {
-			if n.Kind == client.ListFailed && c.Flags().Changed("patience") {
+			if n.Missed {
+				harm = errors.New("some records were gone before they were read, or may be lost: see above. All others are delivered")
+			}
+			switch {
+			case n.Kind == client.ListFailed && c.Flags().Changed("patience") && s.patience.limit > 0:
 				outage = n.Err
 				giveUp()
-				return
+			case n.Kind == client.NoStreams:
+				cmdio.Warn(c, "basin %s has no stream whose name begins with %q: check --basin, the token's scope, and --prefix, which takes no wildcards", s.basin, w.prefix)
+			default:
+				n.Err = withRemedy(c, n.Err)
+				c.PrintErrln("nova:", n)
 			}
-			if n.Kind == client.Lost || n.Kind == client.Diverged {
-				harm = errors.New("all is read, but the cluster has lost records: see above")
-			}
-			n.Err = withRemedy(c, n.Err)
-			c.PrintErrln("nova:", n)
 		},
 	})
 	interrupted := errors.Is(err, context.Canceled)
@@ -107,4 +123,32 @@ func (s *streamCommand) work(ctx context.Context, c *cmdio.Call, w *workerFlags)
 		return harm
 	}
 	return withRemedy(c, err)
+}
+
+// deliver runs a worker whose records go to the command of --exec, or else to standard output.
+func (w *workerFlags) deliver(ctx context.Context, c *cmdio.Call, cl *client.Client, worker client.Worker) error {
+	format := textLines
+	if *w.asJSON {
+		format = jsonLines
+	}
+	if w.exec != "" {
+		command := &workerCommand{ctx: ctx, shell: "/bin/sh", script: w.exec, stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(), format: format}
+		stop, err := command.start()
+		if err != nil {
+			return err
+		}
+		defer stop()
+		worker.Handle, worker.Flush, worker.Room = command.handle, command.flush, command.room
+		return cl.Work(ctx, worker)
+	}
+	ctx, stop := whileRead(ctx, c.OutOrStdout())
+	defer stop()
+	out, err := newWorkerOutput(newRecordWriter(ctx, c.OutOrStdout()), format, sync.OnceFunc(func() {
+		cmdio.Warn(c, "the output is a pipe: if its reader stops, the records that it has read ahead do not come again. To lose none, give --exec CMD")
+	}))
+	if err != nil {
+		return err
+	}
+	worker.Handle, worker.Flush, worker.Room = out.handle, out.flush, out.room
+	return cl.Work(ctx, worker)
 }

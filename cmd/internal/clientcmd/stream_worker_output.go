@@ -2,48 +2,93 @@ package clientcmd
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
+	"iter"
+	"math"
 	"os"
 	"time"
 
-	"nova/cmd/internal/cmdio"
 	"nova/internal/human"
 	"nova/prod/s2"
 )
 
-// outputGrace is how long a worker that has to stop still waits for the reader of its output.
-const outputGrace = 2 * time.Second
+const (
+	// maxBatchRecords is the most records that a pipe or a command gets between two saves of the positions.
+	maxBatchRecords = 1000
+	// pipeBatchTime is how long the reader of a pipe should need for a batch. It is well within stopGrace.
+	pipeBatchTime = 500 * time.Millisecond
+)
 
-var errOutputUnread = errors.New("the reader of the output has not taken the last records: the next run writes them again")
+// workerFormat yields the lines of each record, with the name of its stream. They are valid until the next.
+type workerFormat func(s2.StreamTail, []s2.SequencedRecord) iter.Seq[[]byte]
 
-// workerOutput writes records with the names of their streams.
-type workerOutput struct {
-	to               io.Writer
-	asJSON, terminal bool
-	graceOver        chan struct{}
-	inLine           bool // an earlier run has left half a line, which must not spoil the next record
-}
-
-func newWorkerOutput(ctx context.Context, to io.Writer, asJSON bool) *workerOutput {
-	o := &workerOutput{to: to, asJSON: asJSON, terminal: cmdio.IsTerminal(to), graceOver: make(chan struct{}), inLine: endsInLine(to)}
-	context.AfterFunc(ctx, func() { time.AfterFunc(outputGrace, func() { close(o.graceOver) }) })
-	return o
-}
-
-// endsInLine reports whether the output is a file whose last line has no end. Standard output is open only for
-// writing, so the file is opened again. Linux allows that.
-func endsInLine(to io.Writer) bool {
-	file, ok := to.(*os.File)
-	if !ok {
-		return false
+// textLines puts the name and a tab before each line of a body, so that no record can pose as another stream's.
+func textLines(stream s2.StreamTail, records []s2.SequencedRecord) iter.Seq[[]byte] {
+	name := human.Quote(stream.Name)
+	return func(yield func([]byte) bool) {
+		var lines []byte
+		for i := range records {
+			if _, isCommand := records[i].Command(); isCommand {
+				continue
+			}
+			lines = lines[:0]
+			for line := range bytes.SplitSeq(records[i].Body, []byte("\n")) {
+				lines = fmt.Appendf(lines, "%s\t%s\n", name, line)
+			}
+			if !yield(lines) {
+				return
+			}
+		}
 	}
+}
+
+// jsonLines adds the stream's name and id to the objects of a single stream's read.
+func jsonLines(stream s2.StreamTail, records []s2.SequencedRecord) iter.Seq[[]byte] {
+	name, _ := json.Marshal(stream.Name) // A string cannot fail.
+	id, _ := json.Marshal(stream.ID)
+	return func(yield func([]byte) bool) {
+		var line []byte
+		for i := range records {
+			line = fmt.Appendf(line[:0], `{"stream":%s,"stream_id":%s,%s`, name, id, records[i].AppendLine(nil, s2.Lines)[1:])
+			if !yield(line) {
+				return
+			}
+		}
+	}
+}
+
+// workerOutput passes a worker's records to standard output.
+//
+// A pipe gets them in batches that fit its reader's pace, beginning with a single record. So a stop repeats little
+// for a slow reader, and one that reads ahead finds little to hold.
+type workerOutput struct {
+	out    *recordWriter
+	format workerFormat
+	onPipe func() // is called before records go into a pipe
+
+	limit, records int           // of the current batch
+	waited         time.Duration // for the reader, during that batch
+}
+
+// newWorkerOutput refuses a file that cannot be synced, since every run would write the same records to it.
+func newWorkerOutput(out *recordWriter, format workerFormat, onPipe func()) (*workerOutput, error) {
+	if out.mode.IsRegular() {
+		if err := out.sync(); err != nil {
+			return nil, fmt.Errorf("the output cannot be made durable: write to another file, or give --exec: %w", err)
+		}
+		if endsInLine(out.file) { // The half line of an earlier run must not spoil the next record.
+			out.add([]byte("\n"))
+		}
+	}
+	return &workerOutput{out: out, format: format, onPipe: onPipe, limit: 1}, nil
+}
+
+// endsInLine reports whether a file's last line has no end. Standard output is open only for writing, so the file is
+// opened again. Linux allows that.
+func endsInLine(file *os.File) bool {
 	info, err := file.Stat()
-	if err != nil || !info.Mode().IsRegular() {
+	if err != nil {
 		return false
 	}
 	readable, err := os.Open(file.Name())
@@ -56,73 +101,43 @@ func endsInLine(to io.Writer) bool {
 	return err == nil && last[0] != '\n'
 }
 
-func (o *workerOutput) print(stream s2.StreamTail, records []s2.SequencedRecord) error {
-	format := textLines
-	if o.asJSON {
-		format = jsonLines
+func (o *workerOutput) room() int {
+	if !o.out.isPipe() {
+		return math.MaxInt
 	}
-	lines := format(stream, records)
-	if o.inLine {
-		lines, o.inLine = append([]byte("\n"), lines...), false
-	}
-	if o.terminal {
-		lines = []byte(human.Escape(string(lines)))
-	}
-	written := make(chan error, 1)
-	go func() { // A signal does not end a write to a full pipe.
-		_, err := o.to.Write(lines)
-		written <- err
-	}()
-	select {
-	case err := <-written:
-		return err
-	case <-o.graceOver:
-		return errOutputUnread
-	}
+	return o.limit - o.records
 }
 
-// textLines puts the name and a tab before each line of a body, so that no record can pose as another stream's.
-func textLines(stream s2.StreamTail, records []s2.SequencedRecord) (lines []byte) {
-	name := human.Quote(stream.Name)
-	for i := range records {
-		if _, isCommand := records[i].Command(); !isCommand {
-			for line := range bytes.SplitSeq(records[i].Body, []byte("\n")) {
-				lines = fmt.Appendf(lines, "%s\t%s\n", name, line)
-			}
-		}
+func (o *workerOutput) handle(stream s2.StreamTail, records []s2.SequencedRecord) error {
+	if o.out.isPipe() {
+		o.onPipe()
 	}
-	return lines
+	for record := range o.format(stream, records) {
+		o.out.add(record)
+		o.records++
+	}
+	return o.await(o.out.write)
 }
 
-// jsonLines adds the stream's name and id to the objects of a single stream's read.
-func jsonLines(stream s2.StreamTail, records []s2.SequencedRecord) (lines []byte) {
-	name, _ := json.Marshal(stream.Name) // A string cannot fail.
-	id, _ := json.Marshal(stream.ID)
-	for i := range records {
-		lines = fmt.Appendf(lines, `{"stream":%s,"stream_id":%s,%s`, name, id, records[i].AppendLine(nil, s2.Lines)[1:])
-	}
-	return lines
-}
-
-// flush returns once a file has the records on its disk, or the reader of a pipe has taken them.
 func (o *workerOutput) flush() error {
-	file, ok := o.to.(*os.File)
-	if !ok {
-		return nil
+	err := o.await(o.out.sync)
+	switch {
+	case o.waited > pipeBatchTime:
+		o.limit = max(1, int(time.Duration(o.records)*pipeBatchTime/o.waited))
+	case o.waited < pipeBatchTime/2:
+		o.limit = min(max(o.limit, 2*o.records), maxBatchRecords)
 	}
-	info, err := file.Stat()
+	o.records, o.waited = 0, 0
+	return err
+}
+
+// await adds the time of a call to that of the batch.
+func (o *workerOutput) await(call func() error) error {
+	began := time.Now()
+	err := call()
+	o.waited += time.Since(began)
 	if err != nil {
-		return err
-	}
-	if info.Mode().IsRegular() {
-		return file.Sync()
-	}
-	for pause := time.Millisecond; info.Mode()&fs.ModeNamedPipe != 0 && unreadBytes(file) > 0; pause = min(2*pause, 100*time.Millisecond) {
-		select {
-		case <-time.After(pause):
-		case <-o.graceOver:
-			return errOutputUnread
-		}
+		return fmt.Errorf("%w: the next run repeats the records since the last save", err)
 	}
 	return nil
 }
