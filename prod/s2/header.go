@@ -26,14 +26,23 @@ func RequestStreamConfig(h http.Header) (*StreamConfig, error) {
 		return nil, Errorf(CodeBadHeader, `the header s2-stream-config must be a JSON object, such as {"retention_policy": {"age": 3600}}`)
 	}
 	var c StreamConfig
-	if err := DecodeJSON([]byte(text), &c); err != nil {
-		cause := err.Error()
-		if coded, ok := errors.AsType[*Error](err); ok {
-			cause = strings.Replace(coded.Message, "the body", "it", 1)
-		}
-		return nil, Errorf(CodeBadHeader, "the header s2-stream-config is invalid: %s", cause)
+	if err := decodeKnown([]byte(text), &c); err != nil {
+		return nil, badConfigHeader(err)
+	}
+	if err := c.Check(); err != nil {
+		return nil, badConfigHeader(err)
 	}
 	return &c, nil
+}
+
+func badConfigHeader(err error) error {
+	cause := err.Error()
+	if coded, ok := errors.AsType[*Error](err); ok {
+		cause = coded.Message
+	} else if errors.Is(err, errTrailing) {
+		cause = "it must be one JSON object, and " + cause
+	}
+	return Errorf(CodeBadHeader, "the header s2-stream-config is invalid: %s", cause)
 }
 
 // singleHeader returns the trimmed value of a header that may be sent once. Its errors do not quote

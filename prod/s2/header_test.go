@@ -18,6 +18,7 @@ func TestBadConfigHeaders(t *testing.T) {
 		"null":                           "JSON object",
 		"{":                              "ends too early",
 		"{}{}":                           "one JSON object",
+		`{"the body":1}`:                 `"the body" is not known`,
 		`{"retention":1}`:                "not known",
 		`{"storage_class":"cold"}`:       "standard or express",
 		`{"retention_policy":{"age":0}}`: "age 0",

@@ -50,7 +50,7 @@ func checkJSON(body []byte, objects, elements int) error {
 				objects--
 			}
 			if elements--; elements < 0 || objects < 0 {
-				return Errorf(CodeInvalid, "the body has more elements than any allowed request: a batch has at most %d records, whose bodies and headers are strings", MaxBatchRecords)
+				return Errorf(CodeInvalid, "the JSON has more elements than any allowed request: a batch has at most %d records, whose bodies and headers are strings", MaxBatchRecords)
 			}
 		}
 	}
@@ -181,21 +181,28 @@ const maxElements = 1000
 // it asks for. A field that is not known is refused, since nobody would do what it
 // asks. If it is null it asks for nothing: newer clients send such fields.
 func DecodeJSON(body []byte, request interface{ Check() error }) error {
-	err := checkJSON(body, maxElements, maxElements)
-	if err == nil {
-		err = decodeOne(body, request, false)
-	}
-	if err != nil {
+	if err := decodeKnown(body, request); err != nil {
 		return jsonError(err)
+	}
+	return request.Check()
+}
+
+// decodeKnown decodes a request, and refuses unknown fields. Its errors suit a body or a header.
+func decodeKnown(text []byte, request interface{ Check() error }) error {
+	if err := checkJSON(text, maxElements, maxElements); err != nil {
+		return err
+	}
+	if err := decodeOne(text, request, false); err != nil {
+		return err
 	}
 	var sent, kept any
-	if err := errors.Join(json.Unmarshal(withoutBOM(body), &sent), json.Unmarshal(encodeJSON(request), &kept)); err != nil {
-		return jsonError(err)
+	if err := errors.Join(json.Unmarshal(withoutBOM(text), &sent), json.Unmarshal(encodeJSON(request), &kept)); err != nil {
+		return err
 	}
 	if field := lostField(sent, kept); field != "" {
 		return Errorf(CodeBadJSON, "the field %.100q is not known here", field)
 	}
-	return request.Check()
+	return nil
 }
 
 // lostField names a field that was sent with a value, and is not in what was kept.
