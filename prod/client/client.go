@@ -38,7 +38,7 @@ type Client struct {
 
 	turn    atomic.Uint64 // which star is asked, modulo their number
 	reached atomic.Bool   // one of them has answered
-	proxied atomic.Bool   // an answer has passed a half-duplex proxy
+	route   route
 }
 
 // Option is a choice for a new client.
@@ -150,6 +150,8 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	if err != nil {
 		return nil, s2.Errorf(s2.CodeBadPath, "make a request to %s: %v", star, err)
 	}
+	// Go's HTTP/1 server drops nothing of a request that ends its connection: see Writer.session.
+	req.Close = r.upload != nil && !c.route.http2.Load()
 	if c.recovery != "" {
 		req.Header.Set(s2.RecoveryHeader, c.recovery)
 	}
@@ -184,9 +186,7 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	if r.onHeader != nil {
 		r.onHeader(answer.Header)
 	}
-	if isHalfDuplex(answer.Header) || answer.Request != nil && answer.Request.Response != nil { // A session cannot follow a redirect.
-		c.proxied.Store(true)
-	}
+	c.route.learn(answer)
 	if r.want.matchesHeader(answer) {
 		if c.warn != nil {
 			for _, text := range answer.Header.Values(s2.WarningHeader) {

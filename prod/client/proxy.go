@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"nova/prod/internal/foreign"
 	"nova/prod/s2"
@@ -62,39 +64,85 @@ func notAStar(answer *http.Response, body []byte) error {
 	return &s2.Error{Status: answer.StatusCode, Message: foreign.Describe(answer, body)}
 }
 
-// isHalfDuplex reports whether a response has passed a proxy that may hold back a request's body, or
-// stop passing it on once the response has begun. nginx's proxy_pass does one or the other. A star
-// sets none of these headers.
-func isHalfDuplex(h http.Header) bool {
-	return (h.Get("Server") != "" || h.Get("Via") != "") && h.Get("Nova-Full-Duplex") != "true"
+// route is what a client has learned about the way to its stars.
+type route struct {
+	// halfDuplex says that an answer has passed a proxy that may hold back a request's body, or stop passing it on
+	// once the response has begun. nginx's proxy_pass does one or the other.
+	halfDuplex atomic.Bool
+	// These two describe the last answer.
+	fullDuplex, http2 atomic.Bool
+
+	stalls   atomic.Int64              // consecutive sessions that have stalled, after each of which a single batch passed
+	gaveUpAt atomic.Pointer[time.Time] // when stalls last rose to maxStalls or above
+}
+
+// After maxStalls, a client opens no session for sessionPause. One stall proves no proxy: a failover causes it too.
+const maxStalls, sessionPause = 3, 10 * time.Minute
+
+// learn notes what an answer shows. A star sets neither Server nor, without a proxy, Via.
+func (r *route) learn(answer *http.Response) {
+	named := answer.Header.Get("Server") != "" || answer.Header.Get("Via") != ""
+	declared := answer.Header.Get("Nova-Full-Duplex") == "true"
+	if (named && !declared) || isRedirected(answer) { // A session cannot follow a redirect.
+		r.halfDuplex.Store(true)
+	}
+	r.fullDuplex.Store(declared)
+	r.http2.Store(answer.ProtoMajor == 2)
+}
+
+func isRedirected(answer *http.Response) bool {
+	return answer.Request != nil && answer.Request.Response != nil
+}
+
+func (r *route) countStall() {
+	if r.stalls.Add(1) >= maxStalls {
+		r.gaveUpAt.Store(new(time.Now()))
+	}
+}
+
+func (r *route) passesSessions() bool {
+	at := r.gaveUpAt.Load()
+	return !r.halfDuplex.Load() && (at == nil || time.Since(*at) > sessionPause)
+}
+
+// transmit sends batches in a session or, where that may not pass, the next one in a request of its own.
+func (w *Writer) transmit() (err error) {
+	route := &w.s.c.route
+	if w.stalled || !route.passesSessions() {
+		if err = w.appendOne(); err == nil && w.stalled {
+			w.stalled = false
+			route.countStall()
+		}
+		return err
+	}
+	w.stalled, err = w.session()
+	mutilated := s2.HasCode(err, s2.CodeBadFrame) || s2.HasCode(err, s2.CodeBadProto)
+	if w.stalled && (mutilated || w.isIdle()) && w.ctx.Err() == nil {
+		return nil // No batch is undecided, and the next request meets any lasting error again.
+	}
+	return err
 }
 
 // maxProxied is the metered size of a batch that fits, encoded, into nginx's default limit of 1 MiB.
 const maxProxied = 768 << 10
 
-// appendEach is a session for a half-duplex proxy: one batch after another, each in a request of its own.
-func (w *Writer) appendEach() error {
-	for in := w.takeSmall(); in != nil; in = w.takeSmall() {
-		answer, body, err := w.s.c.attempt(w.ctx, w.s.appendRequest(in))
-		if err != nil {
-			return err
-		}
-		ack, err := decodeAck(answer, body, in)
-		if err != nil {
-			return err
-		}
+// appendOne sends the first batch of the queue in a request of its own.
+func (w *Writer) appendOne() error {
+	in := w.takeSmall()
+	answer, body, err := w.s.c.attempt(w.ctx, w.s.appendRequest(in))
+	if err != nil {
+		return err
+	}
+	ack, err := decodeAck(answer, body, in)
+	if err == nil {
 		w.acked(ack.Start, ack.End)
 	}
-	return nil
+	return err
 }
 
-// takeSmall is take for appendEach: it splits a large batch, and does not wait for one.
+// takeSmall is take for appendOne: it splits a large batch.
 func (w *Writer) takeSmall() *s2.AppendInput {
 	w.mu.Lock()
-	if len(w.queue) == 0 {
-		w.mu.Unlock()
-		return nil
-	}
 	if p := w.queue[0]; p.size > maxProxied && !p.risk && len(p.in.Records) > 1 {
 		n, size := 1, p.in.Records[0].MeteredSize()
 		for ; size+p.in.Records[n].MeteredSize() <= maxProxied; n++ {

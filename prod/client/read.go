@@ -159,7 +159,7 @@ func (r *reader) session(ctx context.Context) error {
 		f, err := s2.ReadFrame(answer.Body, nil)
 		mute.Stop()
 		switch {
-		case errors.Is(err, io.EOF) && !complete && r.s.c.proxied.Load():
+		case errors.Is(err, io.EOF) && !complete && r.s.c.route.halfDuplex.Load():
 			// A proxy that speaks HTTP/1.0 to a star takes its death for the end of the response.
 			// If the read is complete, the next session is empty.
 			if gave {

@@ -5,43 +5,95 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"nova/prod/s2"
 )
 
+// A session is stalled if its response's header, or its first acknowledgement, takes longer than these. A proxy may
+// be holding one direction back until the other has ended.
+const headerWithin, firstAckWithin = 2 * time.Second, 5 * time.Second
+
+var errNoHeader = errors.New("the session's response has not begun")
+
 // session sends batches and takes their acknowledgements, until the Writer is closed and all
-// are in, or until one fails.
-func (w *Writer) session() error {
+// are in, until one fails, or until it has stalled.
+//
+// When a response begins, a proxy on Go's HTTP/1 server may drop 256 KiB of the request and pass on the rest. The
+// halves of two batches can then form a valid one. So no batch is sent before the response's header. The exception is
+// a proxy that declares Nova-Full-Duplex, since nginx 1.22 holds the header back until the first acknowledgement. It
+// gets one batch, and no other that could complete it before that acknowledgement.
+func (w *Writer) session() (stalled bool, err error) {
 	ctx, cancel := context.WithCancelCause(w.ctx)
-	defer cancel(nil)
 	look := time.AfterFunc(ackWithin, func() { w.giveUp(ctx, cancel) })
 	defer look.Stop()
 	body, up := io.Pipe()
 	context.AfterFunc(ctx, func() { _ = body.Close() }) // net/http does not give up a request while it waits for its body.
-	uploaded := make(chan struct{})
-	go func() {
-		defer close(uploaded)
-		w.upload(up)
-	}()
-	defer func() {
-		w.mu.Lock()
-		w.over = true
-		w.changed.Broadcast()
-		w.mu.Unlock()
-		_ = body.Close()
-		<-uploaded
-	}()
+	var uploading sync.WaitGroup
+	defer uploading.Wait()
+	defer cancel(nil)
+	defer w.endUpload()
+
+	// The end of the request makes a proxy pass on what it holds, and leaves no batch undecided.
+	opening, opened := context.WithTimeout(ctx, firstAckWithin)
+	defer opened()
+	isLate := func() bool { return errors.Is(opening.Err(), context.DeadlineExceeded) }
+	uploading.Go(func() {
+		if <-opening.Done(); isLate() {
+			w.endUpload()
+		}
+	})
+	noHeader := time.AfterFunc(headerWithin, func() { cancel(errNoHeader) })
+	declared := w.s.c.route.fullDuplex.Load()
+	if declared {
+		noHeader.Stop()
+		w.sendOnlyOne()
+		uploading.Go(func() { w.upload(up) })
+	}
 	answer, err := w.s.c.send(ctx, &request{
 		method: "POST", path: w.s.path() + "/records", basin: w.s.basin, upload: body,
 		fields: []string{"Content-Type", s2.Session.ContentType()}, want: frames,
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		defer answer.Body.Close()
 	}
-	defer answer.Body.Close()
+	if inTime := declared || noHeader.Stop(); !inTime {
+		return true, errNoHeader
+	}
+	if err != nil {
+		return isLate(), err
+	}
+	if !declared {
+		uploading.Go(func() { w.upload(up) })
+	}
+	err = w.takeAcks(ctx, answer.Body, sync.OnceFunc(func() {
+		if opened(); !isLate() {
+			w.s.c.route.stalls.Store(0)
+		}
+	}))
+	return isLate(), err
+}
+
+// endUpload lets the session take no more batches.
+func (w *Writer) endUpload() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.over = true
+	w.changed.Broadcast()
+}
+
+// sendOnlyOne lets nothing follow the next batch before its acknowledgement.
+func (w *Writer) sendOnlyOne() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.onlyOne = true
+}
+
+// takeAcks reads a session's response to its end.
+func (w *Writer) takeAcks(ctx context.Context, from io.Reader, onAck func()) error {
 	for {
-		f, err := s2.ReadFrame(answer.Body, nil)
+		f, err := s2.ReadFrame(from, nil)
 		switch {
 		case errors.Is(err, io.EOF) && w.isIdle():
 			return nil
@@ -56,6 +108,7 @@ func (w *Writer) session() error {
 		if err != nil || w.isIdle() {
 			return fmt.Errorf("the star acknowledges what was not sent: %v", err)
 		}
+		onAck()
 		w.acked(ack.Start, ack.End)
 	}
 }

@@ -19,12 +19,14 @@ const maxUnacked = 16 << 20
 // ends the Writer with ErrUndecided. It knows its own records by what is in them: if several append
 // to one stream, let no record of one be like a record of another.
 //
-// Behind a proxy that names itself in the header Server or Via, a Writer sends one batch at a time,
-// unless the proxy adds the header Nova-Full-Duplex: true.
+// Behind an HTTP proxy that it or the server notices, a Writer sends one batch at a time, unless the
+// proxy adds the header Nova-Full-Duplex: true. It also does so where sessions stall.
 type Writer struct {
 	s     *Stream
 	ctx   context.Context
 	token *string
+
+	stalled bool // the last session has, and no batch has passed since; only run uses it
 
 	mu      sync.Mutex
 	changed *sync.Cond
@@ -33,6 +35,7 @@ type Writer struct {
 	heard   time.Time // when it was given the first of these, or acknowledged one
 	size    int       // metered, of queue
 	over    bool      // the session takes no more
+	onlyOne bool      // nothing follows the first batch, not even the end of the request, until it is acknowledged
 	known   bool      // next is known
 	next    uint64    // the sequence number that queue[0] expects
 	others  bool      // others append as well: no batch expects a number
@@ -151,10 +154,8 @@ func (w *Writer) run() {
 	for a := (attempts{c: w.s.c}); w.wait(); {
 		before := w.Progress().Records
 		err := w.begin()
-		if err == nil && w.s.c.proxied.Load() {
-			err = w.appendEach()
-		} else if err == nil {
-			err = w.session()
+		if err == nil {
+			err = w.transmit()
 		}
 		if w.Progress().Records != before {
 			a = attempts{c: w.s.c}
@@ -189,7 +190,7 @@ func (w *Writer) wait() bool {
 	if len(w.queue) == 0 && !w.closed {
 		w.err = context.Cause(w.ctx)
 	}
-	w.sent, w.over = 0, false
+	w.sent, w.over, w.onlyOne = 0, false, false
 	return len(w.queue) > 0
 }
 
@@ -224,7 +225,10 @@ func (w *Writer) take() *s2.AppendInput {
 	defer w.mu.Unlock()
 	for {
 		switch waiting := len(w.queue) - w.sent; {
-		case w.over || w.closed && waiting == 0:
+		case w.over:
+			return nil
+		case w.sent > 0 && w.onlyOne:
+		case w.closed && waiting == 0:
 			return nil
 		case waiting > 1 || waiting == 1 && (w.sent == 0 || w.closed || len(w.queue[w.sent].in.Records) == s2.MaxBatchRecords):
 			in := &w.queue[w.sent].in
@@ -257,7 +261,7 @@ func (w *Writer) acked(first, end s2.Position) {
 	w.done.Records, w.done.End = w.done.Records+uint64(len(p.in.Records)), end
 	w.done.Retimed += retimed(p.in.Records, first.Timestamp, end.Timestamp)
 	w.queue, w.sent, w.size = w.queue[1:], max(w.sent-1, 0), w.size-p.size
-	w.next, w.strict, w.heard = end.SeqNum, false, time.Now()
+	w.next, w.strict, w.onlyOne, w.heard = end.SeqNum, false, false, time.Now()
 	w.changed.Broadcast()
 }
 

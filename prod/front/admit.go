@@ -8,6 +8,7 @@ import (
 
 	"nova/prod/front/internal/duplex"
 	"nova/prod/front/internal/forward"
+	"nova/prod/internal/via"
 	"nova/prod/s2"
 )
 
@@ -26,6 +27,7 @@ func (h *handler) admit(w http.ResponseWriter, r *http.Request) error {
 		h.Roster.Accept(r, w.Header())
 		return nil
 	}
+	via.Mark(w, r)
 	ending, self := h.Ending.Err() != nil, h.Roster.View().Self
 	unable := self.Aside != "" || self.Isolated
 	switch {
