@@ -188,6 +188,9 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	}
 	c.route.learn(answer)
 	if r.want.matchesHeader(answer) {
+		if r.want == frames { // Other types of content prove no star.
+			c.route.confirm(answer)
+		}
 		if c.warn != nil {
 			for _, text := range answer.Header.Values(s2.WarningHeader) {
 				c.warn(text)
@@ -208,7 +211,7 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 			return nil, fmt.Errorf("%s %s at %s: the answer broke off: %w", r.method, r.path, star, err)
 		}
 	}
-	return nil, failure(answer, text)
+	return nil, c.failure(answer, text)
 }
 
 // unreached is the error of a star that took no connection.
@@ -236,7 +239,7 @@ func retryable(err error) bool {
 	if errors.As(err, &seqNum) || errors.As(err, &token) || errors.As(err, &out) {
 		return false
 	}
-	return !errors.As(err, &coded) || coded.Retryable()
+	return !errors.As(err, &coded) || coded.Retryable() || errors.As(err, new(outage))
 }
 
 const (
@@ -267,7 +270,9 @@ func (c *Client) attempt(ctx context.Context, r *request) (answer *http.Response
 		_ = answer.Body.Close()
 	}
 	if err == nil && !r.want.matchesBody(body) {
-		err = notAStar(answer, body)
+		err = c.notAStar(answer, body)
+	} else if err == nil {
+		c.route.confirm(answer)
 	}
 	return answer, body, err
 }

@@ -51,21 +51,38 @@ func (s success) matchesBody(body []byte) bool {
 }
 
 // failure returns the error of a response that is no success.
-func failure(answer *http.Response, body []byte) error {
+func (c *Client) failure(answer *http.Response, body []byte) error {
 	err := s2.DecodeError(answer.StatusCode, body)
-	if e, ok := errors.AsType[*s2.Error](err); ok && e.Code == "" || answer.StatusCode < http.StatusBadRequest {
-		return notAStar(answer, body)
+	if e, ok := errors.AsType[*s2.Error](err); (ok && e.Code == "") || answer.StatusCode < http.StatusBadRequest {
+		return c.notAStar(answer, body)
+	}
+	c.route.confirm(answer)
+	return err
+}
+
+// notAStar is an *s2.Error without a code. At an address where a star has answered it is an outage, whatever its
+// status: a proxy answers 404 while a restarting server has no route, or shows a page about maintenance.
+func (c *Client) notAStar(answer *http.Response, body []byte) error {
+	err := &s2.Error{Status: answer.StatusCode, Message: foreign.Describe(answer, body)}
+	switch err.Status {
+	case http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusRequestHeaderFieldsTooLarge:
+		return err // No wait makes the request shorter.
+	}
+	mayBeStarting := c.waiting != nil && err.Status == http.StatusNotFound
+	if c.route.confirmed.Load() || mayBeStarting {
+		return outage{err}
 	}
 	return err
 }
 
-// notAStar is an *s2.Error without a code.
-func notAStar(answer *http.Response, body []byte) error {
-	return &s2.Error{Status: answer.StatusCode, Message: foreign.Describe(answer, body)}
-}
+// outage is a proxy's own answer, after which the request is tried again.
+type outage struct{ error }
+
+func (o outage) Unwrap() error { return o.error }
 
 // route is what a client has learned about the way to its stars.
 type route struct {
+	confirmed atomic.Bool // a star itself has answered at one of the addresses
 	// halfDuplex says that an answer has passed a proxy that may hold back a request's body, or stop passing it on
 	// once the response has begun. nginx's proxy_pass does one or the other.
 	halfDuplex atomic.Bool
@@ -88,6 +105,13 @@ func (r *route) learn(answer *http.Response) {
 	}
 	r.fullDuplex.Store(declared)
 	r.http2.Store(answer.ProtoMajor == 2)
+}
+
+// confirm notes that an answer is a star's.
+func (r *route) confirm(answer *http.Response) {
+	if !isRedirected(answer) {
+		r.confirmed.Store(true)
+	}
 }
 
 func isRedirected(answer *http.Response) bool {

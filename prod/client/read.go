@@ -132,6 +132,12 @@ type reader struct {
 
 func (r *reader) follows() bool { return *r.ask.Wait > 0 }
 
+// mayBeCutOff reports whether the orderly end of a session may be a proxy's doing.
+func (r *reader) mayBeCutOff(complete bool) bool {
+	endless := r.follows() && r.ask.Until == nil
+	return endless || (!complete && r.s.c.route.halfDuplex.Load())
+}
+
 // session reads until the star ends the session.
 func (r *reader) session(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -159,7 +165,7 @@ func (r *reader) session(ctx context.Context) error {
 		f, err := s2.ReadFrame(answer.Body, nil)
 		mute.Stop()
 		switch {
-		case errors.Is(err, io.EOF) && !complete && r.s.c.route.halfDuplex.Load():
+		case errors.Is(err, io.EOF) && r.mayBeCutOff(complete):
 			// A proxy that speaks HTTP/1.0 to a star takes its death for the end of the response.
 			// If the read is complete, the next session is empty.
 			if gave {

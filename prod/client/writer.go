@@ -13,9 +13,12 @@ import (
 // maxUnacked is how many metered bytes of a Writer may be on their way.
 const maxUnacked = 16 << 20
 
+// calm is the time after which another's append no longer suggests that more will follow.
+const calm = time.Second
+
 // Writer appends many records. The first goes at once; while some are on their way, it gathers
 // others into batches. A Writer that is the only one of its stream goes on where it was cut off,
-// and no record is lost or in twice. As soon as others append as well, an answer that is lost
+// and no record is lost or in twice. While others keep appending as well, an answer that is lost
 // ends the Writer with ErrUndecided. It knows its own records by what is in them: if several append
 // to one stream, let no record of one be like a record of another.
 //
@@ -38,7 +41,9 @@ type Writer struct {
 	onlyOne bool      // nothing follows the first batch, not even the end of the request, until it is acknowledged
 	known   bool      // next is known
 	next    uint64    // the sequence number that queue[0] expects
-	others  bool      // others append as well: no batch expects a number
+	others  bool      // others keep appending as well: no batch expects a number
+	rivalAt time.Time // when another's append was last noticed
+	alone   bool      // none was noticed with or after the last acknowledgement
 	strict  bool      // the first batch must get the number, whoever else appends
 	closed  bool
 	done    Progress
@@ -75,7 +80,7 @@ func Fence(token string) WriterOption { return func(w *Writer) { w.token = &toke
 
 // Writer begins to append. It must be closed.
 func (s *Stream) Writer(ctx context.Context, options ...WriterOption) *Writer {
-	w := &Writer{s: s, ctx: ctx, ended: make(chan struct{})}
+	w := &Writer{s: s, ctx: ctx, alone: true, ended: make(chan struct{})}
 	w.changed = sync.NewCond(&w.mu)
 	for _, o := range options {
 		o(w)
@@ -230,6 +235,11 @@ func (w *Writer) take() *s2.AppendInput {
 		case w.sent > 0 && w.onlyOne:
 		case w.closed && waiting == 0:
 			return nil
+		case w.others && w.alone && time.Since(w.rivalAt) > calm:
+			if w.sent == 0 { // The batches on their way expect no number, and so could not be sent again.
+				w.others = false
+				continue
+			}
 		case waiting > 1 || waiting == 1 && (w.sent == 0 || w.closed || len(w.queue[w.sent].in.Records) == s2.MaxBatchRecords):
 			in := &w.queue[w.sent].in
 			in.MatchSeqNum = nil
@@ -261,6 +271,10 @@ func (w *Writer) acked(first, end s2.Position) {
 	w.done.Records, w.done.End = w.done.Records+uint64(len(p.in.Records)), end
 	w.done.Retimed += retimed(p.in.Records, first.Timestamp, end.Timestamp)
 	w.queue, w.sent, w.size = w.queue[1:], max(w.sent-1, 0), w.size-p.size
+	w.alone = first.SeqNum == w.next
+	if !w.alone {
+		w.rivalAt = time.Now()
+	}
 	w.next, w.strict, w.onlyOne, w.heard = end.SeqNum, false, false, time.Now()
 	w.changed.Broadcast()
 }
@@ -310,7 +324,9 @@ func (w *Writer) settle(err error) (_ error, hopeless bool) {
 	if w.strict {
 		return err, true
 	}
-	w.others = true
+	// A single append of another, such as a trim, is no reason to give up safe retries.
+	w.others = !w.alone || time.Since(w.rivalAt) <= calm
+	w.next, w.alone, w.rivalAt = moved.Next, false, time.Now()
 	return nil, false
 }
 
