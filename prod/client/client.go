@@ -47,8 +47,8 @@ type Option func(*Client)
 // Token sends a token with each request.
 func Token(token string) Option { return func(c *Client) { c.token = token } }
 
-// OnWarning calls warn with each warning in a star's answers, such as that a key is ignored. Calls
-// may be concurrent, and repeat a warning.
+// OnWarning calls warn with each warning in a star's answers, such as that a key is ignored, and if a
+// read cannot check its position after a restore. Calls may be concurrent, and repeat a warning.
 func OnWarning(warn func(text string)) Option { return func(c *Client) { c.warn = warn } }
 
 // UndoHeader is Nova's own. A request that has it gets it back with two numbers of milliseconds: the
@@ -168,7 +168,7 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	if c.undo != nil {
 		req.Header.Set(UndoHeader, "?")
 	}
-	if c.cluster != "" && r.onHeader == nil {
+	if c.cluster != "" && req.Header.Get(ClusterHeader) != "?" {
 		req.Header.Set(ClusterHeader, c.cluster)
 	}
 	answer, err := c.http.Do(req)
@@ -236,7 +236,7 @@ func retryable(err error) bool {
 		out    *s2.OutOfRange
 		coded  *s2.Error
 	)
-	if errors.As(err, &seqNum) || errors.As(err, &token) || errors.As(err, &out) {
+	if errors.As(err, &seqNum) || errors.As(err, &token) || errors.As(err, &out) || errors.Is(err, ErrDiverged) {
 		return false
 	}
 	return !errors.As(err, &coded) || coded.Retryable() || errors.As(err, new(outage))

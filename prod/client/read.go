@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"net/http"
 	"time"
 
 	"nova/prod/s2"
@@ -55,7 +56,7 @@ func milliseconds(t time.Time) uint64 { return uint64(max(t.UnixMilli(), 0)) }
 const silence = 25 * time.Second
 
 // Read gives records in their order. Where it is cut off it goes on by itself. After an error
-// nothing follows.
+// nothing follows. If an older copy of the cluster is restored meanwhile, the error can be ErrDiverged.
 func (s *Stream) Read(ctx context.Context, options ...ReadOption) iter.Seq2[s2.SequencedRecord, error] {
 	return func(yield func(s2.SequencedRecord, error) bool) {
 		for records, err := range s.ReadBatches(ctx, options...) {
@@ -125,6 +126,9 @@ type reader struct {
 	heard int    // frames
 	id    string // of the stream, so that a read does not go on in a successor of the same name
 
+	generation string      // of the cluster, in which the position is valid; "": unknown
+	last       *lastRecord // nil: the read has passed none
+
 	waitUntil time.Time // of FollowUntil
 	since     uint64    // records with an earlier timestamp are skipped
 	skipped   bool      // some were in this session, and the server has counted them
@@ -151,15 +155,24 @@ func (r *reader) session(ctx context.Context) error {
 			defer time.AfterFunc(left, func() { cancel(errAskAgain) }).Stop()
 		}
 	}
+	var generation string
 	answer, err := r.s.c.send(ctx, &request{
 		method: "GET", path: r.s.path() + "/records", query: r.ask.Query(), basin: r.s.basin,
 		fields: []string{"Content-Type", s2.Session.ContentType(), "If-Match", cmp.Or(r.id, "*")}, want: frames,
+		onHeader: func(h http.Header) { generation = h.Get(s2.GenerationHeader) },
 	})
+	if r.isRestored(generation) {
+		if mute.Stop(); err == nil {
+			_ = answer.Body.Close() // It would count as an open request of the tenant.
+		}
+		return r.checkPosition(ctx, generation)
+	}
 	if err != nil {
 		return err
 	}
 	defer answer.Body.Close()
 	r.id, r.skipped = answer.Header.Get("Nova-Stream-Id"), false
+	r.generation = cmp.Or(generation, r.generation)
 	for complete, gave := true, false; ; {
 		mute.Reset(silence)
 		f, err := s2.ReadFrame(answer.Body, nil)
@@ -195,6 +208,7 @@ func (r *reader) session(ctx context.Context) error {
 
 // take gives the records of a batch to the caller, and notes where to go on.
 func (r *reader) take(b *s2.ReadBatch) error {
+	r.remember(b)
 	n := len(b.Records)
 	if n == 0 {
 		if b.Tail != nil { // The read has come here without any record.

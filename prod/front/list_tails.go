@@ -2,8 +2,8 @@ package front
 
 import (
 	"context"
-	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"nova/prod/internal/access"
@@ -47,13 +47,19 @@ func (h *handler) listTails(w http.ResponseWriter, r *http.Request, rights Right
 
 // checkGeneration refuses a request that rests on a list from before a restore; see s2.GenerationHeader.
 func (h *handler) checkGeneration(r *http.Request) error {
-	meant := r.Header.Get(s2.GenerationHeader)
-	tails, ok := h.Service.(Tails)
-	if meant == "" || !ok {
-		return nil
-	}
-	if _, generation := tails.Origin(); meant != fmt.Sprint(generation) {
-		return s2.Errorf(s2.CodeBadHeader, "the request is for generation %.20q, and the cluster is in generation %d: list the streams again", meant, generation)
+	meant, generation := r.Header.Get(s2.GenerationHeader), h.generation()
+	if meant != "" && generation != "" && meant != generation {
+		return s2.Errorf(s2.CodeBadHeader, "the request is for generation %.20q, and the cluster is in generation %s: list the streams again", meant, generation)
 	}
 	return nil
+}
+
+// generation returns the value of s2.GenerationHeader, or "" if the service has none.
+func (h *handler) generation() string {
+	tails, ok := h.Service.(Tails)
+	if !ok {
+		return ""
+	}
+	_, generation := tails.Origin()
+	return strconv.FormatUint(uint64(generation), 10)
 }

@@ -83,6 +83,9 @@ func (h *handler) withStreamOrRest(w http.ResponseWriter, r *http.Request, q req
 	}
 	defer s.Close()
 	w.Header().Set(streamIDHeader, s.ID())
+	if generation := h.generation(); generation != "" {
+		w.Header().Set(s2.GenerationHeader, generation)
+	}
 	if q.WantedID != "" && q.WantedID != s.ID() {
 		return "", s2.Errorf(s2.CodeStreamNotFound, "the stream with the id %.20q is deleted: another has its name", q.WantedID)
 	}

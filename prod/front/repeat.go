@@ -67,6 +67,7 @@ func (h *handler) repeating(w http.ResponseWriter, r *http.Request, q request, s
 // forgetStream removes what a try has put into the header of the answer.
 func forgetStream(header http.Header) {
 	header.Del(streamIDHeader)
+	header.Del(s2.GenerationHeader)
 	header.Del(s2.WarningHeader)
 }
 

@@ -19,6 +19,7 @@ type ListOrigin struct {
 }
 
 // GenerationHeader is Nova's own. An append, a read or a tail that has it is refused in any other generation.
+// Their answers have it too.
 const GenerationHeader = "Nova-Generation"
 
 // StreamTail is a stream in a TailList.

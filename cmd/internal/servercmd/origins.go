@@ -64,7 +64,7 @@ func (c crossOrigin) setHeaders(h http.Header, r *http.Request) {
 	}
 	if c.allows(r) {
 		h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
-		h.Set("Access-Control-Expose-Headers", "S2-Provision-Result, Nova-Stream-Id, Nova-Warning, Retry-After, Retry-After-Ms, WWW-Authenticate")
+		h.Set("Access-Control-Expose-Headers", "S2-Provision-Result, Nova-Stream-Id, Nova-Generation, Nova-Warning, Retry-After, Retry-After-Ms, WWW-Authenticate")
 	}
 }
 
