@@ -64,6 +64,14 @@ func (c *cut) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// lostBody breaks off once the request is done. Only the body shows that: a session's header precedes its batches.
+type lostBody struct{ io.ReadCloser }
+
+func (l lostBody) Read([]byte) (int, error) {
+	_, _ = io.CopyN(io.Discard, l.ReadCloser, 1)
+	return 0, errLost
+}
+
 func (b *broken) RoundTrip(r *http.Request) (*http.Response, error) {
 	b.mu.Lock()
 	fault, left := 0, b.draw.IntN(200)
@@ -82,9 +90,7 @@ func (b *broken) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	if fault == 2 {
-		_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 1)) // It was done.
-		_ = answer.Body.Close()
-		return nil, errLost
+		answer.Body = lostBody{answer.Body}
 	}
 	if fault == 3 {
 		answer.Body = &cut{answer.Body, left}
@@ -373,9 +379,7 @@ func (f *refusing) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	answer, err := f.RoundTripper.RoundTrip(r)
 	if err == nil {
-		// A session sends its header before it takes a batch. Only the body shows that the append is done.
-		_, _ = io.CopyN(io.Discard, answer.Body, 1)
-		answer.Body = &cut{answer.Body, 0}
+		answer.Body = lostBody{answer.Body}
 	}
 	return answer, err
 }

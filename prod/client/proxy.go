@@ -118,8 +118,10 @@ func isRedirected(answer *http.Response) bool {
 	return answer.Request != nil && answer.Request.Response != nil
 }
 
-func (r *route) countStall() {
-	if r.stalls.Add(1) >= maxStalls {
+// countStall takes the count from before the stalled session. Concurrent sessions thus count once: one failover stalls
+// them all.
+func (r *route) countStall(before int64) {
+	if r.stalls.CompareAndSwap(before, before+1) && before+1 >= maxStalls {
 		r.gaveUpAt.Store(new(time.Now()))
 	}
 }
@@ -135,10 +137,11 @@ func (w *Writer) transmit() (err error) {
 	if w.stalled || !route.passesSessions() {
 		if err = w.appendOne(); err == nil && w.stalled {
 			w.stalled = false
-			route.countStall()
+			route.countStall(w.stallsBefore)
 		}
 		return err
 	}
+	w.stallsBefore = route.stalls.Load()
 	w.stalled, err = w.session()
 	mutilated := s2.HasCode(err, s2.CodeBadFrame) || s2.HasCode(err, s2.CodeBadProto)
 	if w.stalled && (mutilated || w.isIdle()) && w.ctx.Err() == nil {

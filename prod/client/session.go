@@ -6,19 +6,21 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"nova/internal/wait"
 	"nova/prod/s2"
 )
 
-// A session is stalled if its response's header, or its first acknowledgement, takes longer than these. A proxy may
-// be holding one direction back until the other has ended.
-const headerWithin, firstAckWithin = 2 * time.Second, 5 * time.Second
+// If a session's header or an acknowledgement takes longer than these, a proxy may be holding it back, or hiding the
+// server's death, until the request has ended.
+const headerWithin, ackLateAfter = 2 * time.Second, 5 * time.Second
 
 var errNoHeader = errors.New("the session's response has not begun")
 
 // session sends batches and takes their acknowledgements, until the Writer is closed and all
-// are in, until one fails, or until it has stalled.
+// are in, or until one fails or is late. It has stalled if its header or its first acknowledgement was late.
 //
 // When a response begins, a proxy on Go's HTTP/1 server may drop 256 KiB of the request and pass on the rest. The
 // halves of two batches can then form a valid one. So no batch is sent before the response's header. The exception is
@@ -26,22 +28,22 @@ var errNoHeader = errors.New("the session's response has not begun")
 // gets one batch, and no other that could complete it before that acknowledgement.
 func (w *Writer) session() (stalled bool, err error) {
 	ctx, cancel := context.WithCancelCause(w.ctx)
-	look := time.AfterFunc(ackWithin, func() { w.giveUp(ctx, cancel) })
-	defer look.Stop()
 	body, up := io.Pipe()
 	context.AfterFunc(ctx, func() { _ = body.Close() }) // net/http does not give up a request while it waits for its body.
-	var uploading sync.WaitGroup
-	defer uploading.Wait()
+	var running sync.WaitGroup
+	defer running.Wait()
 	defer cancel(nil)
 	defer w.endUpload()
 
-	// The end of the request makes a proxy pass on what it holds, and leaves no batch undecided.
-	opening, opened := context.WithTimeout(ctx, firstAckWithin)
-	defer opened()
-	isLate := func() bool { return errors.Is(opening.Err(), context.DeadlineExceeded) }
-	uploading.Go(func() {
-		if <-opening.Done(); isLate() {
-			w.endUpload()
+	var firstIsLate atomic.Bool
+	before := w.Progress().Records
+	running.Go(func() {
+		if w.awaitSilence(ctx, ackLateAfter) {
+			firstIsLate.Store(w.Progress().Records == before)
+			w.endUpload() // Unlike a cancellation, this leaves no batch undecided.
+		}
+		if w.awaitSilence(ctx, ackWithin) {
+			cancel(errSilent(ackWithin))
 		}
 	})
 	noHeader := time.AfterFunc(headerWithin, func() { cancel(errNoHeader) })
@@ -49,7 +51,7 @@ func (w *Writer) session() (stalled bool, err error) {
 	if declared {
 		noHeader.Stop()
 		w.sendOnlyOne()
-		uploading.Go(func() { w.upload(up) })
+		running.Go(func() { w.upload(up) })
 	}
 	answer, err := w.s.c.send(ctx, &request{
 		method: "POST", path: w.s.path() + "/records", basin: w.s.basin, upload: body,
@@ -62,17 +64,16 @@ func (w *Writer) session() (stalled bool, err error) {
 		return true, errNoHeader
 	}
 	if err != nil {
-		return isLate(), err
+		return firstIsLate.Load(), err
 	}
 	if !declared {
-		uploading.Go(func() { w.upload(up) })
+		running.Go(func() { w.upload(up) })
 	}
-	err = w.takeAcks(ctx, answer.Body, sync.OnceFunc(func() {
-		if opened(); !isLate() {
-			w.s.c.route.stalls.Store(0)
-		}
-	}))
-	return isLate(), err
+	err = w.takeAcks(ctx, answer.Body)
+	if !firstIsLate.Load() && w.Progress().Records > before {
+		w.s.c.route.stalls.Store(0)
+	}
+	return firstIsLate.Load(), err
 }
 
 // endUpload lets the session take no more batches.
@@ -91,7 +92,7 @@ func (w *Writer) sendOnlyOne() {
 }
 
 // takeAcks reads a session's response to its end.
-func (w *Writer) takeAcks(ctx context.Context, from io.Reader, onAck func()) error {
+func (w *Writer) takeAcks(ctx context.Context, from io.Reader) error {
 	for {
 		f, err := s2.ReadFrame(from, nil)
 		switch {
@@ -108,27 +109,24 @@ func (w *Writer) takeAcks(ctx context.Context, from io.Reader, onAck func()) err
 		if err != nil || w.isIdle() {
 			return fmt.Errorf("the star acknowledges what was not sent: %v", err)
 		}
-		onAck()
 		w.acked(ack.Start, ack.End)
 	}
 }
 
-// giveUp ends a session whose star has acknowledged nothing for too long. Until then it comes back.
-func (w *Writer) giveUp(ctx context.Context, end context.CancelCauseFunc) {
-	if ctx.Err() != nil {
-		return
+// awaitSilence waits until batches are on their way and none has been acknowledged for a time. It returns false if ctx
+// ends first.
+func (w *Writer) awaitSilence(ctx context.Context, limit time.Duration) bool {
+	for {
+		left := limit
+		w.mu.Lock()
+		if w.sent > 0 {
+			left -= time.Since(w.heard)
+		}
+		w.mu.Unlock()
+		if left <= 0 || wait.Sleep(ctx, left) != nil {
+			return ctx.Err() == nil
+		}
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	left := ackWithin
-	if w.sent > 0 {
-		left -= time.Since(w.heard)
-	}
-	if left <= 0 {
-		end(errSilent(ackWithin))
-		return
-	}
-	time.AfterFunc(left, func() { w.giveUp(ctx, end) })
 }
 
 // isIdle reports whether nothing is on its way.

@@ -29,7 +29,9 @@ type Writer struct {
 	ctx   context.Context
 	token *string
 
-	stalled bool // the last session has, and no batch has passed since; only run uses it
+	// Only run uses these.
+	stalled      bool  // the last session has stalled, and no batch has passed since
+	stallsBefore int64 // route.stalls when that session began
 
 	mu      sync.Mutex
 	changed *sync.Cond
