@@ -48,13 +48,15 @@ func (r *rebooting) start() {
 	r.stop = func() { r.listener.Store(nil); cancel(); serving.Wait() }
 }
 
+func (r *rebooting) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	if listener := r.listener.Load(); listener != nil {
+		return listener.Dial(ctx, nil)
+	}
+	return nil, syscall.ECONNREFUSED
+}
+
 func (r *rebooting) stream(options ...client.Option) *client.Stream {
-	over := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		if listener := r.listener.Load(); listener != nil {
-			return listener.Dial(ctx, nil)
-		}
-		return nil, syscall.ECONNREFUSED
-	}}
+	over := &http.Transport{DialContext: r.dial}
 	return connect(r.t, "server.invalid", append(options, client.Over(over))...).Stream(basin, "s")
 }
 

@@ -1,0 +1,171 @@
+package client_test
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"sync/atomic"
+	"time"
+
+	"nova/internal/testkit/memstores"
+)
+
+type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
+// holding is what a proxy holds back of an append.
+type holding string
+
+const (
+	holdsNothing  holding = ""
+	holdsRequest  holding = "the request"         // until it has ended
+	holdsResponse holding = "the response"        // the same
+	holdsAcks     holding = "the response's body" // the same
+	holdsHeader   holding = "the header"          // of the response, until the body begins, as nginx 1.22 does
+)
+
+// habits are how a proxy differs from Go's reverse proxy on Go's server.
+type habits struct {
+	holds        holding
+	namesItself  bool
+	namesClient  bool // in X-Forwarded-For
+	fullDuplex   bool // its server drops nothing of a request
+	declares     bool // Nova-Full-Duplex, whether or not that is true
+	secondHop    bool // a sound proxy stands before it, and so it never sees Connection: close
+	cutsIdle     bool
+	endsPolitely bool // a response that it cuts looks complete
+}
+
+// idleLimit is shorter than some heartbeats.
+const idleLimit = 7300 * time.Millisecond
+
+// proxy passes each request to the host that it names, in simulated time.
+type proxy struct {
+	habits
+	dial      dialFunc     // leads to the proxy
+	ownStatus atomic.Int64 // unless 0, it answers every new request itself
+	reverse   *httputil.ReverseProxy
+
+	sessions, singles atomic.Int64 // appends
+}
+
+func startProxy(ctx context.Context, h habits, upstream dialFunc) *proxy {
+	listener, p := memstores.NewListener(nil), &proxy{habits: h}
+	p.reverse = &httputil.ReverseProxy{
+		Transport: &http.Transport{DialContext: upstream, DisableCompression: true, IdleConnTimeout: time.Minute},
+		ErrorLog:  slog.NewLogLogger(slog.DiscardHandler, 0),
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme, r.Out.URL.Host = "http", r.In.Host
+			if h.namesClient {
+				r.SetXForwarded()
+			}
+		},
+	}
+	go memstores.Serve(ctx, listener, p)
+	p.dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return listener.Dial(ctx, nil) }
+	if h.secondHop {
+		p.dial = startProxy(ctx, habits{fullDuplex: true}, p.dial).dial
+	}
+	return p
+}
+
+func (p *proxy) transport() *http.Transport {
+	return &http.Transport{DialContext: p.dial, DisableCompression: true}
+}
+
+func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if p.namesItself {
+		w.Header().Set("Server", "proxy")
+	}
+	if p.declares {
+		w.Header().Set("Nova-Full-Duplex", "true")
+	}
+	isSession := r.ContentLength < 0
+	if isSession && p.fullDuplex {
+		w.Header().Set("Connection", "close")
+	}
+	if status := int(p.ownStatus.Load()); status != 0 {
+		http.Error(w, http.StatusText(status), status)
+		return
+	}
+	ctx, cut := context.WithCancel(r.Context())
+	defer cut()
+	r = r.WithContext(ctx)
+	x := &exchange{ResponseWriter: w, body: r.Body, bodyLock: make(chan struct{}, 1), moved: func() {}}
+	if isSession {
+		p.sessions.Add(1)
+		x.holds, x.drops = p.holds, !r.Close && !p.fullDuplex
+		r.Body = io.NopCloser(x)
+	} else if r.Method == http.MethodPost {
+		p.singles.Add(1)
+	}
+	if x.holds == holdsRequest {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	if p.cutsIdle {
+		idle := time.AfterFunc(idleLimit, cut)
+		defer idle.Stop()
+		x.moved = func() { idle.Reset(idleLimit) }
+	}
+	defer func() {
+		if p.endsPolitely && ctx.Err() != nil && r.Method == http.MethodGet {
+			_ = recover() // the reverse proxy's http.ErrAbortHandler
+		}
+	}()
+	p.reverse.ServeHTTP(x, r)
+	_ = x.pass() // An error means that the client has gone.
+}
+
+// exchange is a request's body and its response. It is no http.Flusher, so only the handler's goroutine writes.
+type exchange struct {
+	http.ResponseWriter
+	holds holding
+	held  bytes.Buffer
+	moved func()
+
+	body  io.Reader
+	drops bool // net/http will read from the body before it sends the response's header
+	// bodyLock is taken before the body's own mutex, since a wait for a mutex stops the simulated clock.
+	bodyLock chan struct{}
+}
+
+func (x *exchange) Read(b []byte) (int, error) {
+	x.bodyLock <- struct{}{}
+	defer func() { <-x.bodyLock; x.moved() }()
+	return x.body.Read(b)
+}
+
+func (x *exchange) WriteHeader(status int) {
+	x.ResponseWriter.WriteHeader(status)
+	if x.holds != holdsHeader && x.holds != holdsResponse {
+		_ = x.pass() // The next write fails too.
+	}
+}
+
+func (x *exchange) Write(b []byte) (int, error) {
+	x.moved()
+	x.held.Write(b)
+	if x.holds == holdsResponse || x.holds == holdsAcks {
+		return len(b), nil
+	}
+	return len(b), x.pass()
+}
+
+func (x *exchange) pass() error {
+	if x.drops {
+		x.bodyLock <- struct{}{}
+		defer func() { <-x.bodyLock }()
+		x.drops = false
+	}
+	if _, err := x.held.WriteTo(x.ResponseWriter); err != nil {
+		return err
+	}
+	return http.NewResponseController(x.ResponseWriter).Flush()
+}
