@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"nova/internal/sizes"
@@ -52,7 +53,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q reques
 		return nil // The client has gone.
 	}
 
-	in := &frameTaker{h: h, r: r, at: q.At, from: from, stream: s, to: appender, onTheirWay: make(chan *pending, maxPending)}
+	in := &frameTaker{h: h, r: r, at: q.At, token: q.rights.Name, from: from, stream: s, to: appender, onTheirWay: make(chan *pending, maxPending)}
 	in.begin()
 	defer func() {
 		from.Interrupt()
@@ -120,6 +121,7 @@ type frameTaker struct {
 	h          *handler
 	r          *http.Request
 	at         Address
+	token      string // its name
 	from       *sender
 	stream     openStream
 	to         Appender
@@ -168,9 +170,22 @@ func (t *frameTaker) take() error {
 	}
 	promise, err := t.to.Add(t.r.Context(), &in)
 	if err != nil {
+		t.warnOfDroppedBatches(&in, err)
 		return err
 	}
 	t.from.appended()
 	t.onTheirWay <- &pending{promise: promise, acknowledged: t.stream.LastBatch(), records: uint64(len(in.Records))}
 	return nil
+}
+
+// warnOfDroppedBatches logs a refusal that can make a client lose records in silence. S2's client for Python 0.13
+// drops a batch that is submitted just as its session ends, and at a limit sessions end continually.
+func (t *frameTaker) warnOfDroppedBatches(refused *s2.AppendInput, why error) {
+	if refused.MatchSeqNum != nil || !errors.As(why, new(*access.LimitError)) || !strings.HasPrefix(t.r.UserAgent(), "s2-sdk-python") {
+		return
+	}
+	t.h.dropping.Do(func() {
+		t.h.Log.Warn("a tenant's limit has ended a session of S2's Python client, which can then drop a batch and report it as stored: "+
+			"the producer must set match_seq_num", "token", t.token, "basin", t.at.Basin, "stream", t.at.Stream)
+	})
 }

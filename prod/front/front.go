@@ -81,6 +81,7 @@ type handler struct {
 	refusals   *rate.Limiter
 	plaintext  rate.Sometimes // logs that a key is ignored
 	lateConfig rate.Sometimes // and that S2-Stream-Config is
+	dropping   rate.Sometimes // and that a client may drop a batch
 	strangers  rate.Sometimes // logs that a forwarded request is refused
 	replayed   atomic.Int64   // see replayAll
 }
@@ -123,6 +124,7 @@ func newHandler(c Config) *handler {
 		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
 		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),
 		decoders:  make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)),
+		dropping:  rate.Sometimes{Interval: logPlaintextEvery},
 		plaintext: rate.Sometimes{Interval: logPlaintextEvery}, lateConfig: rate.Sometimes{Interval: logPlaintextEvery}, strangers: rate.Sometimes{Interval: time.Minute},
 	}
 }

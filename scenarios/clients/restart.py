@@ -26,7 +26,7 @@ async def produce(submit, pause, acknowledged, stop):
     """Sends three records after each pause. submit returns what waits for an acknowledgement.
 
     It waits for these before it goes on: this client drops a batch that is submitted just as its
-    session ends (see docs/operations/proxies.md).
+    session ends (see docs/api.md).
     """
     sent, last = 0, False
     while not last:
