@@ -20,13 +20,18 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 		duplex.Enable(w, r)
 		return h.repeating(w, r, q, func(s openStream) error { return serve(w, new(*r), q, s) })
 	}
-	body := newReplay(r.Body, &h.replayed, q.media == s2.Session && r.Header.Get("Content-Encoding") == "" && !forward.IsForwarded(r))
+	source, done, err := h.admitToWindow(r, &q)
+	if err != nil {
+		return h.refuseUnread(w, r, err)
+	}
+	defer done()
+	body := newReplay(source, &h.replayed, q.media == s2.Session && r.Header.Get("Content-Encoding") == "" && !forward.IsForwarded(r))
 	defer body.close(http.NewResponseController(w))
 	if forward.IsForwarded(r) {
 		body.limit = 0
 	}
 	out := &appendAnswer{continued: continued{ResponseWriter: w}, body: body, session: q.media == s2.Session, expects: duplex.ExpectsContinue(r)}
-	err := h.tryAppends(out, r, q, serve)
+	err = h.tryAppends(out, r, q, serve)
 	h.holdBody(w, r, out, err)
 	switch {
 	case err == nil:

@@ -54,7 +54,7 @@ func (s limitedService) TokenRights(_ context.Context, token string) (front.Righ
 	if token == publisher {
 		scope.Ops = []s2.Op{s2.OpAppend}
 	}
-	rights := access.RightsOf(s2.TokenInfo{Scope: scope})
+	rights := access.RightsOf(s2.TokenInfo{ID: "acme", Scope: scope})
 	rights.TrustedUntil = time.Now().Add(4 * time.Second)
 	return rights, nil
 }
@@ -121,6 +121,9 @@ func (p *limitedPair) begin(token, method, path string, media s2.Media, body io.
 		return nil, err
 	}
 	r.Header = http.Header{"S2-Basin": {basin}, "Authorization": {"Bearer " + token}, "Content-Type": {media.ContentType()}}
+	if body, ok := body.(announced); ok {
+		r.ContentLength = body.length
+	}
 	if media == s2.Events {
 		r.Header.Set("Accept", media.ContentType())
 	}

@@ -10,13 +10,16 @@ import (
 const (
 	// An HTTP/2 client may send so much ahead of what is read. Every connection can hold it, so it is
 	// not more than a link of some length needs.
-	connectionWindow, streamWindow = 2 << 20, 512 << 10
+	connectionWindow, streamWindow = 4*streamWindow + spareWindow, 512 << 10
+	// spareWindow is what the four bodies of lines that a tenant may have waiting leave to other requests.
+	spareWindow = 128 << 10
 	// windowWait is how long an upload may wait while it blocks the other requests of its connection.
 	windowWait = time.Second
 )
 
 // windows counts, for each HTTP/2 connection, the bytes of its window that are taken by uploads
-// which wait for memory. Once they take all of it, no other request of the connection can send a body.
+// which wait for memory or for their tenant's rate. Once they take all of it, no other request of the
+// connection can send a body.
 type windows struct {
 	mu     sync.Mutex
 	unread map[string]int64 // by the client's address

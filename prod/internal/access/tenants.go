@@ -121,6 +121,11 @@ func (t *Tenants) Append(id *tenant.ID, b tenant.Batch) error {
 	return t.decide(id, func(id tenant.ID, now core.Ms) *tenant.Refusal { return t.accounts.Append(id, b, now) })
 }
 
+// MayPace reports whether a body of lines may have to wait for its tenant's rate. Its length is negative if unknown.
+func (t *Tenants) MayPace(id *tenant.ID, length int64) bool {
+	return id != nil && t.accounts.MayWait(length)
+}
+
 // Pace waits until the next portion of a body of lines may be read. It fails only if ctx ends.
 func (t *Tenants) Pace(ctx context.Context, id tenant.ID, body *tenant.Body) error {
 	var debt core.Ms

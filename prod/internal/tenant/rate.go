@@ -173,6 +173,11 @@ func (all *Accounts) portion() int64 {
 	return all.Limits.BytesPerSecond / portionPart
 }
 
+// MayWait reports whether a body may be longer than its first portion. Its length is negative if unknown.
+func (all *Accounts) MayWait(length int64) bool {
+	return all.Limits.BytesPerSecond > 0 && (length < 0 || length > min(all.portion(), largestBatch))
+}
+
 // BeginWait returns how long a body must wait before its next portion. Unless that is 0, it counts as
 // waiting until EndWait. Its request is open meanwhile.
 func (all *Accounts) BeginWait(id ID, body *Body, now core.Ms) core.Ms {
