@@ -263,7 +263,7 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 		e.is("in use: %s reads its records %d to %d there", stream, max(x.First, x.LiveFrom), x.End()-1)
 		e.watched("ref", r.Key, 0, 0)
 		if x.LiveFrom > x.First {
-			e.tell(0, "its records below %d are dead. It stays as it is while less than half of it is dead, and less than %s", x.LiveFrom, Bytes(o.Dials.GCMinDead))
+			e.tell(0, "its records below %d are dead. It stays as it is while less than half of it is dead, or less than %s", x.LiveFrom, Bytes(o.Dials.GCMinDead))
 		}
 		return errEnough
 	})

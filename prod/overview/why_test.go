@@ -134,11 +134,16 @@ func testWhyOfMarkers(t *testing.T) {
 		b.create(store, keys.Slot("s", 1, slot), size)
 	}
 	b.create(store, keys.Slot("lost", 7, 3), 10)
+	partlyDead := keys.Settled{Bucket: "b", Stream: 8, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 9}).Key()
+	entry := format.Entry{Epoch: 1, Count: 5, LiveFrom: 1, Generation: 1, CreatedRev: 9}
+	b.put(core.Put(keys.Stream(8), format.Stream{Bucket: "b", Name: "n"}.Encode()),
+		core.Put(keys.Ref(8, 4), format.Ref{Kind: format.CatalogRow, End: 5, Entries: []format.Entry{entry}}.Encode()))
 	for _, c := range []struct{ what, want string }{
 		{gone, "the footer is damaged"},
 		{"park/reap/" + gone, "nova parked retry " + gone},
 		{gc, "its work failed 3 times"},
 		{object, "mostly dead"},
+		{partlyDead, "less than half of it is dead, or less than 64"},
 		{"s/1/5", "are in no store"},
 		{keys.Slot("s", 1, 9), "the star has not absorbed it yet"},
 		{keys.Slot("s", 1, 2), "garbage: it goes in"},
