@@ -39,8 +39,9 @@ func pause(e *core.Env, a format.Attempts) core.Ms {
 
 // failed is what a drain needs to know of any marker's value.
 type failed struct {
-	attempts format.Attempts
-	stray    bool // denorm: its schedule row is not the one that leads to it
+	attempts  format.Attempts
+	stray     bool // denorm: its schedule row is not the one that leads to it
+	confirmed bool // reap: its duty waits for the backups
 }
 
 // failures reads the attempts of a marker of any queue.
@@ -61,7 +62,7 @@ func failures(q keys.Queue, due *Due) (f failed, err error) {
 	case keys.Reap, keys.GC:
 		var m format.ReapMarker
 		m, err = format.DecodeReapMarker(due.Row.Val)
-		f.attempts = m.Attempts
+		f.attempts, f.confirmed = m.Attempts, q == keys.Reap && m.Confirmed
 	case keys.TrimCheck:
 		var m format.TrimCheckMarker
 		m, err = format.DecodeTrimCheckMarker(due.Row.Val)

@@ -339,12 +339,18 @@ type level struct {
 }
 
 // add counts a marker. A marker that failed was ripe before: each failure has postponed it, by
-// a time that follows from how often it had failed.
-func (l *level) add(overdue core.Ms, a format.Attempts, e *core.Env) {
-	all, _ := countFailures(a)
+// a time that follows from how often it had failed. Postponing a confirmed reap-check also makes it
+// wait until the backups cover its new row, which takes a read grace or more. No row records those
+// waits, so they are assumed once the present one has lasted for half of that.
+func (l *level) add(overdue core.Ms, marker failed, e *core.Env) {
+	all, _ := countFailures(marker.attempts)
+	var least core.Ms
+	if marker.confirmed && overdue >= e.Dials.ReadGrace/2 {
+		least = e.Dials.ReadGrace
+	}
 	overdue = max(overdue, 0)
 	for i := range all {
-		overdue += plan.Backoff(&e.Dials, format.Attempts(i))
+		overdue += max(least, plan.Backoff(&e.Dials, format.Attempts(i)))
 	}
 	l.ripe++
 	l.oldest = max(l.oldest, overdue)

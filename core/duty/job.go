@@ -107,7 +107,7 @@ func admit(t core.Turn, e *core.Env, q keys.Queue, due *Due, found *level) (jobS
 	case marker.stray:
 		return jobStraighten, core.Working
 	}
-	found.add(t.Now-due.ripe(e), marker.attempts, e)
+	found.add(t.Now-due.ripe(e), marker, e)
 	t.NoteOf(core.NoteDutyRun, 1, q.String())
 	return jobRunDuty, core.Working
 }
