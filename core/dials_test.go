@@ -11,8 +11,8 @@ import (
 // walks
 // Spec ST19: The duty checks every 5 minutes whether an open chain's star is alive
 // Spec RC11: The GC thresholds are fixed: dead fraction 0.5, at least 64 MiB
-// Spec SR27: Dials: markers per era (1), member parallel (8), output cap (256 MiB), lingers (5
-// min), age caps (24 h, 1 h)
+// Spec SR27: Defaults: markers per era (1), member parallel (8), output cap (256 MiB), lingers (5
+// min), age caps (24 h standard and 1 h express; 5 min in `nova serve` without a bucket)
 // Spec SR28: The warm set (2 GiB a sub-era) and the member plan (2048 a pass) are fixed bounds
 // Spec SR5, TD15, SR16.
 func TestSpecDialsKeepTheirContracts(t *testing.T) {

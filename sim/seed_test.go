@@ -95,7 +95,8 @@ func chosenSeeds(t *testing.T) (first, runs uint64) {
 // TestSeed runs a cluster under the faults of each seed.
 //
 // Spec R66: In every order of jobs and crashes, each stored object has a watcher
-// Spec L7: Budgets hold, each group's its own
+// Spec L7: Limits hold: on the sizes of rows and objects, on the requests that each part of a machine
+// has in flight, and on the rates of requests and bytes
 // Spec L1, L2, L3, L4, L5, L12, R49.
 func TestSeed(t *testing.T) {
 	first, runs := chosenSeeds(t)
@@ -261,7 +262,8 @@ func BenchmarkNova(b *testing.B) {
 // but for what is excused with a reason; and nothing is excused that is reached
 // by many.
 //
-// Spec L9: Every fault that was drawn was seen to strike, every law was evaluated on something
+// Spec L9: Over 200 seeds every kind of fault is injected, and every law is evaluated on something. A
+// fault counts only if it changes something
 func TestSeedsReachEverything(t *testing.T) {
 	tier.Computing(t)
 	if testing.Short() {

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Spec A3: Only a deprecated flag holds a password, and flags by which a secret would go out in plain
-// text unsaid are refused
+// Spec A3: `--etcd-password` warns that it is deprecated. A password in the address of a store or
+// cache is refused, and so is a plain-text address of etcd beside settings for TLS
 func TestUnsafeAddressesAreRefused(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "k")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "s")

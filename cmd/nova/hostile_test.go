@@ -67,8 +67,8 @@ func (c *crowd) send(n int, head string, body []byte) {
 // A star has readers that take nothing, appends whose line never ends, and appends that bring
 // as much as they can.
 //
-// Spec H5: A star stays under 512 MiB of memory whatever its clients do, goes on serving
-// others meanwhile, and ends in good order
+// Spec H5: `nova star` stays under 512 MiB of memory beside readers that take nothing, lines that do
+// not end and large appends. It goes on serving others, and ends in good order
 func TestMemoryIsBounded(t *testing.T) { // alone: its clients leave others little of the processors
 	tier.Processes(t)
 	dev, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--etcd (\S+)`, `--s3 (\S+)`)

@@ -108,12 +108,12 @@ func TestRefusals(t *testing.T) {
 // list of what is in the way, again and again, and each run goes on from where the
 // last one stopped; in the end no key names the star.
 //
-// Spec ST20: `nova node decommission --star` settles the star's chains itself; with `--force` the
-// star need not be drained
+// Spec ST20: `nova node decommission --star` settles a drained star's chains itself. With `--force` it
+// accepts a star that runs, and leaves them to the duty
 // Spec ND3: Once every slot is rewritten, a decommission deletes the chains' rows, and lists and
-// deletes what is left of their objects; no duty lists a bucket
-// Spec C45: Decommission of a star with unsettled slots, live intents and standing markers: it
-// waits or refuses with the list of reasons; afterwards no key names the star.
+// deletes what is left of their objects
+// Spec C45: Decommission of a star with unsettled slots, live intents and standing markers: it waits
+// or refuses with the list of reasons; afterwards only the record of the decommission names the star.
 func TestTheListOfReasons(t *testing.T) {
 	r := newRig(t)
 	a, b := drained(r)

@@ -182,8 +182,15 @@ func TestASweepFromTheFuture(t *testing.T) {
 // C33: however many keys stand under the prefix, a sweep holds a page of them.
 //
 // Spec C33.
-func TestTheSweepHoldsAPage(t *testing.T) {
-	const keysOf = 300_000
+func TestTheSweepHoldsAPage(t *testing.T) { sweepHoldsAPage(t, 300_000) }
+
+// Spec C33.
+func TestTheSweepOfFiveMillionKeys(t *testing.T) {
+	tier.Soak(t)
+	sweepHoldsAPage(t, 5_000_000)
+}
+
+func sweepHoldsAPage(t *testing.T, keysOf int) {
 	d := rigDials()
 	d.DeleteBatch = 1000
 	env := core.Env{Dials: d, Process: "p"}
@@ -219,7 +226,7 @@ func TestTheSweepHoldsAPage(t *testing.T) {
 		v = w.step(x.Deliver(ef.Path, r), &env, "s1", []core.Store{"a"}, &rep)
 		pending = append(pending, x.Effects...)
 	}
-	if deleted != keysOf || rep.Swept != keysOf {
+	if deleted != keysOf || int(rep.Swept) != keysOf {
 		t.Errorf("%d of %d keys deleted", deleted, keysOf)
 	}
 	if held > 32<<20 {

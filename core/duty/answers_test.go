@@ -33,6 +33,8 @@ func answered(p *labProc, k int, o core.Outcome) bool {
 // C5: every duty, every one of its effects, every answer that is not "it is
 // done" and not a lie about what stands. No law is broken, and once the answers
 // are honest again the end is the same.
+//
+// Spec C5.
 func TestEveryAnswerOfEveryDuty(t *testing.T) {
 	tier.Long(t)
 	smallRewrite := func() *lab {

@@ -124,7 +124,8 @@ func TestAuditorRegisters(t *testing.T) {
 // of them for at most its class's age cap, the two graces of its trim and what the
 // duties take.
 //
-// Spec R36: Express buckets hold nothing but slots, and none for longer than their age cap
+// Spec R36: Express buckets hold no settled objects. A slot stays there for its age cap and two read
+// graces, and until the backups know that it is dead
 func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 	tier.Long(t)
 	l := rewriteWorld(t)
@@ -170,29 +171,32 @@ func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 	l.settledCheck("end")
 }
 
-// ND5: nothing verifies, lists or reads the stores on its own. When no marker is
-// due, auditors send them nothing, for as long as one likes, and an object that no
+// When no marker is due, the duties send the stores only the late sweep's listings. An object that no
 // row names is not looked for.
 //
-// Spec ND5: Nothing scans buckets or replicas on a schedule: watchers alone prevent leaks
-func TestAuditorsSendNothingToTheStoresOnTheirOwn(t *testing.T) {
+// Spec ND5: No duty scans the settled objects on a schedule. Every six hours an auditor lists single
+// keys of the chains, to find late writes
+func TestIdleAuditorsOnlyListChains(t *testing.T) {
 	tier.Computing(t)
 	l := rewriteWorld(t)
 	l.Dials.PollEvery, l.Dials.DamageEvery = 60_000, 60_000
+	l.Dials.LateSweep = l.Dials.InProduction().LateSweep
 	ps := []*labProc{l.auditor(0), l.auditor(0)}
 	l.runProcessesUntil(l.Now+12*3_600_000, ps...)
 	l.settledCheck("settled")
 	stray := core.Obj{Store: "std", Key: keys.Settled{Bucket: "b", Stream: 77, Epoch: 1, HasInc: true}.Key()}
 	l.PutObject(stray, "no row names it")
-	passes := 0
+	passes, listings := 0, map[core.Store]int{}
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
-		if op.IsStore() || op.Kind == core.KStage {
+		if op.Kind == core.KList && op.Key == "chain/" && op.Num == 1 {
+			listings[op.Store]++
+		} else if op.IsStore() || op.Kind == core.KStage {
 			t.Fatalf("it sends %s", op)
 		}
 		if op.Kind == core.KScan {
 			passes++
 			switch folder, _, _ := strings.Cut(op.Key, "/"); folder {
-			case "due", "sched", "auditor", "damage":
+			case "due", "sched", "auditor", "damage", "late":
 			default:
 				t.Fatalf("it scans what is no queue: %s", op)
 			}
@@ -201,6 +205,9 @@ func TestAuditorsSendNothingToTheStoresOnTheirOwn(t *testing.T) {
 	}
 	wrote := l.Writes
 	l.runProcessesUntil(l.Now+2*24*3_600_000, ps...)
+	if listings["std"] != 8 {
+		t.Errorf("the listings of two days are %v, want one every six hours", listings)
+	}
 	if l.Writes != wrote || passes < 1000 || l.Object(stray) == "" {
 		t.Errorf("%d writes in %d scans of two quiet days; the stray object stands: %v", l.Writes-wrote, passes, l.Object(stray) != "")
 	}

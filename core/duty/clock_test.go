@@ -70,7 +70,7 @@ func TestAReapThatAWrongClockBegan(t *testing.T) {
 // TestATrimThatAWrongClockBegan: the same of slots, of which some deletes were refused
 // while the clock was wrong, and others would be sent once it is right.
 //
-// Spec C7.
+// Spec C7, F11.
 func TestATrimThatAWrongClockBegan(t *testing.T) {
 	l, a, b := trimWorld(t)
 	l.Dials.DeleteBatch = 1
@@ -125,7 +125,7 @@ func TestADrainDoesNotSleepForTenYears(t *testing.T) {
 // TestAJudgementThatAWrongClockBegan: the second look at a condemned intent deletes
 // nothing, aborts nothing and relieves nobody once the clock is right.
 //
-// Spec C7.
+// Spec C7, F11.
 func TestAJudgementThatAWrongClockBegan(t *testing.T) {
 	for what, back := range map[string]core.Kind{"tail": core.KReadTail, "listing": core.KListUploads} {
 		l := transit(t)
@@ -152,7 +152,7 @@ func TestAJudgementThatAWrongClockBegan(t *testing.T) {
 // TestAFinalWalkThatAWrongClockBegan: the tombstone stays until the stream has been
 // quiet for as long as it must.
 //
-// Spec C7.
+// Spec C7, F11.
 func TestAFinalWalkThatAWrongClockBegan(t *testing.T) {
 	l, markers := teardownWorld(t)
 	l.remove(1)
@@ -207,7 +207,7 @@ func TestAPurgeThatAWrongClockBegan(t *testing.T) {
 // TestARetentionThatAWrongClockBegan: no record goes that is old by the wrong clock
 // only, and a pass that ran early does not date the next.
 //
-// Spec C7.
+// Spec C7, F11.
 func TestARetentionThatAWrongClockBegan(t *testing.T) {
 	for what, l := range map[string]*lab{"rows": retentionWorld(t), "none": newLab(t)} {
 		if what == "none" {

@@ -26,6 +26,7 @@ func lateHost(l *lab, step func(core.Turn, *core.Env) bool, store func(*core.Op)
 	}
 }
 
+// Spec C1, ND5.
 func TestLateSlots(t *testing.T) {
 	l := newLab(t)
 	l.Dials.LateSweep, l.Dials.BackupEvery = 60_000, 1000
@@ -99,6 +100,7 @@ func TestLateRowsAreBounded(t *testing.T) {
 	}
 }
 
+// Spec C14.
 func TestFormat1GetsNoLateRows(t *testing.T) {
 	for rows, upgrade := range []format.Upgrade{{}, {To: format.Format2}} {
 		l := newLab(t)

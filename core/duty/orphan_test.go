@@ -143,12 +143,15 @@ func (l *lab) onlyIntent() (format.Intent, keys.Settled) {
 
 // TestOrphanFindings: what stands under an aged intent, and what becomes of it.
 //
-// Spec R59: The orphan duty begins by asking whether the intent's object exists
+// Spec R59: The orphan duty's first request to the store reads the object's end, which also shows
+// whether it exists
 // Spec R61: An intent without an object leaves nothing to delete
-// Spec R62: The orphan duty deletes an object without a readable footer, as an unfinished upload
+// Spec R62: The orphan duty deletes an object without a readable footer as an unfinished upload,
+// unless a ref points to it
 // Spec R63: The orphan duty deletes a complete object to which no ref points
 // Spec R64: The orphan duty keeps an object to which a ref points
-// Spec OR5: Every outcome relieves the intent: an aged intent comes to an end
+// Spec OR5: An aged intent is resolved whatever the duty finds at its key. One whose job keeps failing
+// for a definite reason is parked
 func TestOrphanFindings(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -221,8 +224,8 @@ func TestAnOrphanThatAppearsAfterTheFirstLookGetsItsGrace(t *testing.T) {
 //
 // Spec R70: Crash between the commit and deleting the intent: the orphan duty sees the ref and
 // drops the intent
-// Spec OR8: The intent stands until judged, stat and footer read are pure, the delete is
-// idempotent
+// Spec OR8: The intent stays until its object is judged, and the duty can be repeated after a crash at
+// any step
 // Spec R67, R68.
 func TestOrphanSweep(t *testing.T) {
 	n := 0
@@ -318,7 +321,7 @@ func TestOrphanLateLanding(t *testing.T) {
 //
 // Spec G1: An unfinished multipart upload is bytes that no listing of objects shows: the intent
 // watches uploads too
-// Spec C22: Cut after 2 of 5 parts; and once more on the retry. No parts remain.
+// Spec C22: Cut after the second of several parts; and once more on the retry. No parts remain.
 func TestOrphanUploads(t *testing.T) {
 	l := transit(t)
 	for range 2 {

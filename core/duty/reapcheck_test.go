@@ -81,7 +81,8 @@ func drainReap(l *lab) {
 // Spec R47: The first probe that finds an object dead only schedules a second one, a read grace
 // later
 // Spec R48: An object is deleted only if the second probe finds it dead too
-// Spec RC4: An object is deleted when it has been wholly dead for a read grace
+// Spec RC4: An object is deleted when it has been wholly dead for a read grace, and the backups know
+// that
 // Spec R46.
 func TestReapTwoPhases(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, false)
@@ -107,8 +108,8 @@ func TestReapTwoPhases(t *testing.T) {
 	}
 }
 
-// Spec R73: Crash between arming a reap-check and dropping the ref: the probe sees the ref and
-// keeps the object
+// Spec R73: No crash separates arming a reap-check from dropping the ref. A probe that comes too early
+// all the same sees the ref and keeps the object
 // Spec RC6: Any other object is left alone
 // Spec RC10.
 func TestReapStands(t *testing.T) {
@@ -119,9 +120,9 @@ func TestReapStands(t *testing.T) {
 	}
 }
 
-// Spec RC5: A mostly dead object gets a GC marker
-// Spec GC1: A probe that finds enough dead bytes arms a GC marker, with the same value as its own
-// marker
+// Spec RC5: A live object with enough dead bytes (R42) gets a GC marker
+// Spec GC1: A probe that finds enough dead bytes arms a GC marker with their number, and with its own
+// marker's class and footer position
 func TestReapHandsToGC(t *testing.T) {
 	l, e, obj := worldWithReapCheck(t, true)
 	l.Stores.ByClass[core.Express] = []core.Store{obj.Store}
@@ -334,8 +335,7 @@ func TestReapDamaged(t *testing.T) {
 // R35: what a marker means is resolved by its class against the process's stores:
 // of two objects of one key, only the one in the class's home is judged and goes.
 //
-// Spec R35: A process has one mapping from storage classes to stores, which all its parts use
-// Spec R34.
+// Spec R34, R35.
 func TestReapResolvesItsClass(t *testing.T) {
 	l := newLab(t)
 	l.create(1, 0)

@@ -39,10 +39,10 @@ func retentionWorld(t *testing.T) *lab {
 
 // Spec RT5: The watermark is raised to the first record to keep, and older ones are unreadable from
 // then on
-// Spec RT7: The below-point walk runs every pass: it retires every ref wholly below the point,
-// each settled object's reap-check armed before its ref goes
-// Spec RT10: The next pass is due when the oldest remaining ref expires, or after one age limit if
-// there is none
+// Spec RT7: Every pass drops the refs that are wholly below the first record to keep, and arms their
+// objects' reap-checks in the same transaction
+// Spec RT10: The next pass is due when the oldest remaining object or ref to slots expires. If there
+// is none, it is due after one age limit, or later once the stream stays empty
 // Spec C27: Retention run twice in a row: the second pass writes nothing but its own next marker.
 // Spec G7, RT6, RT8, RT4.
 func TestRetentionLife(t *testing.T) {
@@ -262,7 +262,7 @@ func (l *lab) gc() *labProc { return l.startProcess(startPass(keys.GC, runGC)) }
 // against the byte budget
 // Spec GC8: The old object gets its next watcher before the GC marker is resolved
 // Spec GC9: The revision's own intent is left to the orphan duty
-// Spec R1, RC2.
+// Spec R1, RC2, R8.
 func TestGCLife(t *testing.T) {
 	l, source := gcWorld(t)
 	row, _ := format.DecodeRef(l.Row(l.Keys("ref/")[0]).Val)

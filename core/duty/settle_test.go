@@ -104,9 +104,10 @@ func (l *lab) drainSettle() {
 // one request lifetime apart.
 //
 // Spec ST9: The newest chain of a dead star is settled
-// Spec ST12: The slots between checkpoint and cut get their refs 32 at a time, and each batch moves
-// the checkpoint
-// Spec ST13: Probes and deletes the garbage window above the cut
+// Spec ST12: The slots between checkpoint and cut get their refs in bounded batches, and each batch
+// moves the checkpoint
+// Spec ST13: The garbage above the cut is deleted a request lifetime later, or after a day if it has a
+// slot
 // Spec ST14: Marks the chain settled
 // Spec ST15: Resolves the marker
 // Spec G17, ST5, R34, SR3.
@@ -190,7 +191,7 @@ func TestSettleResolves(t *testing.T) {
 //
 // Spec ST11: A chain gets one cut: a settler that finds none fences the chain and proposes one, and
 // all use the first that is stored
-// Spec ST18: Any process can finish a crashed settlement, and reaches the same cut
+// Spec ST18: Any process can finish a crashed settlement, and keeps the cut if one is stored
 // Spec G22: Self-armed clocks multiply: re-arm and resolve in one transaction
 func TestSettleConvergesAfterEveryCut(t *testing.T) {
 	tier.Long(t)
@@ -268,6 +269,8 @@ func TestSettleWaitsForAStore(t *testing.T) {
 
 // The stores lose the third-last slot of a dead star. Nothing proves that it was committed, so the
 // chain is cut there.
+//
+// Spec ST13.
 func TestDroppedSlotsStayForADay(t *testing.T) {
 	l := settleWorld(t)
 	l.Dials.KeepDropped = l.Dials.InProduction().KeepDropped

@@ -50,9 +50,11 @@ func TestSettleRewriteWarms(t *testing.T) {
 
 // All streams are copied whole for the first batch, so the other two have empty plans.
 //
-// Spec SR10: Judges before any download: fetches the slots' footers by ranged GET
+// Spec SR10: The duty reads the slots' footers, and judges their streams, before it asks for any
+// records
 // Spec SR12: An era does not look up a stream again for batches that it has already copied
-// Spec SR14: If no stream needs copying, the marker is resolved and only footers were read
+// Spec SR14: If no stream needs copying, the marker is resolved, and the duty has asked only for
+// footers
 func TestSettleRewriteReadsOnlyWhatItNeeds(t *testing.T) {
 	l := rewriteWorld(t)
 	l.Dials.MarkersPerEra = 3
@@ -108,7 +110,7 @@ func TestSettleRewriteWarmsNotWhatIsCopied(t *testing.T) {
 // The tail-fill folds a later window into the standing tail object, and what it
 // supersedes is watched until it is gone.
 //
-// Spec ND4: No duty merges small objects, because tail-fill grows a stream's last one
+// Spec ND4: Merging small objects is no duty of its own: the settle rewrite grows a stream's last one
 // Spec R24, R29, R30, RC2, SR19.
 func TestSettleRewriteTailFill(t *testing.T) {
 	l := newLab(t)
@@ -133,8 +135,8 @@ func TestSettleRewriteTailFill(t *testing.T) {
 
 // Outputs are split at rows by the cap, and settled one by one.
 //
-// Spec SR20: The other records go into new objects no larger than `--denorm-output-cap-mib`, and no
-// ref is split
+// Spec SR20: The other records go into new objects, each with at most `--denorm-output-cap-mib` of
+// them or with one larger ref: no ref is split
 func TestSettleRewriteSplitsByTheCap(t *testing.T) {
 	l := newLab(t)
 	l.Dials.OutputCap = 6 * recordSize
@@ -217,8 +219,6 @@ func TestSettleRewriteOfAStreamThatIsDeletedMeanwhile(t *testing.T) {
 // Trimmed streams: what lies below the watermark is not copied, and a window
 // wholly below it is retired.
 //
-// Spec RT12: A stream without an age policy keeps trimmed bytes until a rewrite drops them or it
-// is torn down
 // Spec R8.
 func TestSettleRewriteBelowTheWatermark(t *testing.T) {
 	l := rewriteWorld(t)
@@ -239,7 +239,8 @@ func TestSettleRewriteBelowTheWatermark(t *testing.T) {
 
 // SR16: members settle MemberWidth abreast, and no more.
 //
-// Spec SR16: Settles members 8 at a time (`--auditor-member-parallel`)
+// Spec SR16: Streams are rewritten 8 at a time (`--auditor-member-parallel`), and more of them if the
+// metastore needs room
 func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 	l := newLab(t)
 	l.Dials.MemberWidth = 5

@@ -31,7 +31,6 @@ func rewriteWorld(t *testing.T) *lab {
 // Spec R22: Before the duty's marker resolves, a source slot's chain has a trim-check one read
 // grace out
 // Spec TC1: A finished settle rewrite arms its chain's trim-check, due a read grace later
-// Spec TC3: One marker for each touched epoch and pass
 // Spec SR13: For any other stream, the refs say where its records in slots begin
 // Spec SR17: A stream's rewrite also takes its adjoining records from other batches
 // Spec SR23: When all streams of a batch are copied, a trim-check, due a read grace later, replaces
@@ -69,8 +68,8 @@ func TestSettleRewriteLife(t *testing.T) {
 // A linger-ripened marker settles only the windows that meet the trigger; the
 // rest is residue until the age cap.
 //
-// Spec SR18: Before the age cap, only streams with at least 8 MiB in slots are copied; at the age
-// cap, all are
+// Spec SR18: After the linger, only streams with at least 8 MiB in slots, or in many slots, are
+// copied; at the age cap, all are
 // Spec SR24: If streams were left out, the marker stays, loses its crossing flag, and is next due
 // at its age cap
 func TestSettleRewriteLinger(t *testing.T) {
@@ -188,8 +187,8 @@ func TestSettleRewriteWithoutItsLease(t *testing.T) {
 // Spec R28: The duty's own marker resolves last
 // Spec R71: Crash between the commit and arming the source's watcher: the retry copies nothing, and
 // arms it
-// Spec R72: Crash between arming the next marker and resolving the job's own: the retry repeats
-// both harmlessly
+// Spec R72: A job arms the next marker and resolves its own in one transaction. A crash there, or a
+// lost reply, leaves no second marker
 // Spec R78: Crash during a settle rewrite: the retry copies only the streams that were not finished
 // Spec SR26: Completed members judge as covered on a re-run; outputs that were published and never
 // referenced stay under their intents
@@ -326,8 +325,8 @@ func TestSettleRewritePlansNoStreamThatIsRewritten(t *testing.T) {
 	l.settledCheck("end")
 }
 
-// Spec SR6: One job, an era, takes at most `--auditor-markers-per-era` consecutive due markers of a
-// chain
+// Spec SR6: One job, an era, begins with at most `--auditor-markers-per-era` consecutive due markers
+// of a chain
 func TestAnEraTakesSoManyMarkers(t *testing.T) {
 	for most := 1; most <= 3; most++ {
 		l := rewriteWorld(t)

@@ -76,16 +76,17 @@ func (l *lab) rowsOfStream(id uint64) (left []string) {
 // Spec TD2: The first walk arms a second marker, whose key ends in `~final`
 // Spec TD3: A teardown waits (is gated) while any chain with refs of the stream has a batch marker
 // up to the stream's last slot there
-// Spec TD4: A gated walk makes the batch markers for which it waits due at once
+// Spec TD4: A gated walk makes the batch markers for which it waits due at once; on a busy chain,
+// several deletions do so together
 // Spec TD5: Each gated walk is counted
 // Spec TD6: A gated walk drops no ref and arms no reap-check; it tries again in 5 minutes
 // Spec TD7: A walk that is not gated drops all refs of the stream
 // Spec TD9: A ref to slots is dropped without a new marker, since the trim-check deletes slots
 // Spec TD10: It purges the trim watermark, the producer handle and the last-writer record
 // Spec TD11: It arms the final marker 3 minutes after this walk, and resolves
-// Spec TD13: The stream's id is free once the final walk has deleted its tombstone
-// Spec RC2: Retention, teardown, GC and tail-fill each arm a reap-check for an object whose ref
-// they drop; the first two do so beforehand
+// Spec TD13: The final walk deletes the tombstone. The stream's id is not given out again
+// Spec RC2: Retention, teardown, GC and tail-fill each arm a reap-check in the transaction that drops
+// an object's ref
 // Spec TD1, TD16.
 func TestTeardownLife(t *testing.T) {
 	l, markers := teardownWorld(t)
@@ -154,8 +155,7 @@ func TestTeardownGatesOnParkedMarkers(t *testing.T) {
 // A stream with many rows and objects: pages, transactions within their bounds
 // (C35), and the row of the final walk that a late deposit left.
 //
-// Spec TD8: Each settled object has its reap-check armed before its ref goes: one bounded barrier,
-// one marker an object
+// Spec TD8: Each settled object gets one reap-check, in the transaction that drops its ref
 // Spec TD12: The final walk drops any ref that was committed after the first walk
 // Spec C35, G9, TD7.
 func TestTeardownOfManyRows(t *testing.T) {
@@ -215,8 +215,8 @@ func TestTeardownOfADamagedRow(t *testing.T) {
 //
 // Spec R77: Crash during a teardown: the retry continues with the remaining refs, and the dropped
 // ones already have reap-checks
-// Spec TD14: A teardown can be repeated after a crash at any step; at worst there are two final
-// markers, and both are resolved
+// Spec TD14: A teardown can be repeated after a crash at any step. If there are two final markers,
+// both are resolved
 // Spec TD8.
 func TestTeardownCrashSweep(t *testing.T) {
 	for _, phase := range []string{"gated", "first", "final"} {
@@ -316,5 +316,44 @@ func TestTeardownWithoutSpace(t *testing.T) {
 	l.drainTeardown(math.MaxInt64)
 	if left := l.rowsOfStream(1); len(left) != 0 {
 		t.Errorf("left %v", left)
+	}
+}
+
+// Spec TD3.
+func TestEachBatchMarkerAloneGatesATeardown(t *testing.T) {
+	for kept := range 3 {
+		l, markers := teardownWorld(t)
+		for i, key := range markers {
+			if i != kept {
+				l.resolve(key)
+			}
+		}
+		l.remove(1)
+		refs := len(l.Keys("ref/"))
+		p := l.startProcess(startPass(keys.Teardown, runTeardown))
+		p.RunUntilWait()
+		if p.Notes[core.NoteTeardownGated] != 1 || len(l.Keys("ref/")) != refs {
+			t.Errorf("%s does not hold the teardown: %v", markers[kept], p.Notes)
+		}
+	}
+}
+
+// Spec TD14.
+func TestTwoFinalMarkersAreBothResolved(t *testing.T) {
+	l := newLab(t)
+	l.create(1, 0)
+	l.remove(1)
+	first := l.Row(l.Keys("due/teardown/")[0])
+	for range 2 {
+		l.PutRow(first.Key, first.Val)
+		l.startProcess(startPass(keys.Teardown, runTeardown)).RunUntilWait()
+		l.Now += 1000
+	}
+	if finals := l.Keys("due/teardown/"); len(finals) != 2 || l.HasRow(first.Key) {
+		t.Fatalf("two first walks leave %v", finals)
+	}
+	l.drainTeardown(math.MaxInt64)
+	if left := append(l.rowsOfStream(1), l.Keys("park/")...); len(left) != 0 {
+		t.Errorf("left: %v", left)
 	}
 }

@@ -113,6 +113,7 @@ func TestTrimCheckLife(t *testing.T) {
 }
 
 // Spec TC5: The chain's row says which buckets hold its slots
+// Spec R34.
 func TestTrimCheckTakesTheBucketsOfTheChain(t *testing.T) {
 	l, a, b := trimWorld(t)
 	l.Stores.ByClass[core.Express] = []core.Store{"xp1", "std"} // The class has changed since the chain began.
@@ -276,8 +277,7 @@ func TestTrimCheckCrashSweep(t *testing.T) {
 // Two auditors on one shard, their effects interleaved in every simple way.
 //
 // Spec R57: Deleting a slot twice is harmless, and no cursor moves backward
-// Spec TC7: If another job has moved the cursor meanwhile, the trim-check reads it again
-// Spec R76.
+// Spec R76, TC7.
 func TestTwoTrimChecksOfOneChain(t *testing.T) {
 	for seed := range 60 {
 		l, a, b := trimWorld(t)
@@ -319,6 +319,8 @@ func TestTrimCheckStopsWhenTheClockGoesBack(t *testing.T) {
 }
 
 // The floor stays where it was as the range became ripe, as it does for days with a long undo window.
+//
+// Spec R36.
 func TestAnInterruptedTrimWaitsForNoFurtherBackup(t *testing.T) {
 	l, a, b := trimWorld(t)
 	l.complete(a)

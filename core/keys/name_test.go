@@ -12,8 +12,7 @@ import (
 // components are short and harmless, and it is no prefix trap for another.
 //
 // Spec C43: Stream and bucket names with control characters, `+`, `%2F`, `~`, `/`, `..`, an emoji,
-// 1,000 bytes: they work or are refused by name; no key of one stream is ever a prefix trap for
-// another.
+// 1,000 bytes: they work or are refused; no key of one stream is ever a prefix trap for another.
 func TestNames(t *testing.T) {
 	check := func(t interface{ Fatalf(string, ...any) }, name string) {
 		e := escape(name)

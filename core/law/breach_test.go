@@ -246,7 +246,7 @@ func allBreaches() (all []breach) {
 // of an unsettled chain, and reads back once, in order, with the same bytes
 // Spec L13: Teardown leaves no row, deletion frees the address; the deletion time travels with the
 // marker, and the final walk comes a quiesce after the first
-// Spec L6, L12, L5.
+// Spec L6, L12, L5, G8.
 func TestBreaches(t *testing.T) {
 	for _, c := range allBreaches() {
 		t.Run(c.name, func(t *testing.T) {

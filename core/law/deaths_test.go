@@ -12,8 +12,8 @@ import (
 // TestDeletions: an object goes no sooner than one read grace after the last ref
 // that named it, whoever deletes it; one that was never named may go at once.
 //
-// Spec R49: However its markers were timed, an object outlives its last ref by at least a read
-// grace
+// Spec R49: However its markers were timed, an object outlives its last ref by a read grace, less the
+// difference between the auditors' clocks
 // Spec L4: A reader that keeps its time limits never meets a missing object: an object outlives its
 // last ref by a read grace, less the skew of the run's clocks
 func TestDeletions(t *testing.T) {

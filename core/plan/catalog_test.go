@@ -13,8 +13,8 @@ import (
 
 // Spec R19: One metastore write makes an output visible
 // Spec R20: A settle's commit swaps the catalog row in and retires the covered span rows
-// Spec R24: A tail-fill arms the old object's reap-check before it commits, because a retry could
-// not find that object
+// Spec R24: A tail-fill arms the old object's reap-check in its commit, because a retry could not find
+// that object
 func TestCommitWrites(t *testing.T) {
 	d, l := dials(), newLane(0)
 	tail := l.catalogRow(100, 100)

@@ -101,11 +101,14 @@ func copied(a Assembly) (n int64) {
 // Spec C42: Outputs of 0, 1, 5 MiB − 1, 5 MiB, 5 GiB + 1 and 100 GiB: a valid part plan for each
 // (5 MiB minimum but for the last part, 10,000 parts, copy ranges within limits), small chunks
 // between large ones included.
+// Spec R9.
 func TestAssembleSizes(t *testing.T) {
 	tier.Long(t)
 	d := core.SpecDials()
 	for _, n := range []int64{0, 1, 5*mib - 1, 5 * mib, 5*gib + 1, 100 * gib} {
 		for _, copyable := range []bool{false, true} {
+			exact := []Stretch{rng("a", 0, n, copyable)} // The others have a footer too.
+			checkAssembly(t, &d, exact, Assemble(&d, exact))
 			for _, chunk := range []int64{n, 5*mib - 1, 5 * mib, 7*mib + 3, 700 * mib} {
 				if chunk == 0 {
 					continue
@@ -144,6 +147,8 @@ func TestAssembleGrowsParts(t *testing.T) {
 }
 
 // TestAssembleBorrows: small chunks between large ones.
+//
+// Spec R10, C42.
 func TestAssembleBorrows(t *testing.T) {
 	d := core.SpecDials()
 	small := rng("small", 0, 3, false)
@@ -178,8 +183,10 @@ func TestAssembleBorrows(t *testing.T) {
 // TestAssembleRuns: small chunks side by side in one object are copied as one
 // range; what is borrowed from them is borrowed whole, with its checksum.
 //
-// Spec R9: The chunks are relocated into one multipart upload
-// Spec R10: The store itself copies chunks of 5 MiB or more
+// Spec R9: An output of 5 MiB or more is one multipart upload. A smaller one is one PUT, as is any on
+// a store without such uploads
+// Spec R10: In a multipart upload the store itself copies runs of 5 MiB or more, except what fills up
+// the part before. The auditor reads them back
 // Spec R11: The auditor downloads and uploads chunks under 5 MiB; a settle rewrite downloads
 // through its cache
 func TestAssembleRuns(t *testing.T) {

@@ -88,8 +88,8 @@ func TestLives(t *testing.T) {
 	}
 }
 
-// Spec SR5: A batch is due after its age cap (24 h standard, 1 h express), or after the linger (5
-// min) if one of its streams reached 8 MiB
+// Spec SR5: A batch is due at the latest after its age cap (SR27), or after the linger (5 min) if one
+// of its streams reached 8 MiB
 func TestReady(t *testing.T) {
 	d := core.SpecDials()
 	b := format.BatchMarker{Class: core.Express, Birth: 1000, Crossing: true}

@@ -98,9 +98,11 @@ func choose(t testing.TB, d *core.Dials, c Candidates) Window {
 	return w
 }
 
-// Spec R5: One ranged GET fetches the footer of each distinct source
-// Spec R6: A settle rewrite copies all records that the stream still has in the chain's slots
-// Spec R4, R35.
+// Spec R5: Each output reads the footer of a source at most once, however many chunks it takes from
+// there
+// Spec R6: A settle rewrite copies the records that the stream still has in the chain's slots, also
+// those of later batches
+// Spec R4, SR20.
 func TestChooseFresh(t *testing.T) {
 	d, l := dials(), newLane(0)
 	a, b, c := l.spanRow(4, 300, 200), l.spanRow(4, 400), l.spanRow(4, 200)
@@ -121,7 +123,7 @@ func TestChooseFresh(t *testing.T) {
 	}
 }
 
-// Spec R8: Nothing below the watermark is ever copied
+// Spec R8: No chunk is copied that lies wholly below the watermark as the rewrite has read it
 func TestChooseWatermark(t *testing.T) {
 	d, l := dials(), newLane(0)
 	a, b, c := l.spanRow(4, 10), l.spanRow(4, 10, 10), l.spanRow(4, 10) // [0,3) [3,6)[6,9) [9,12)
@@ -174,8 +176,8 @@ func TestChooseStaysOnItsChain(t *testing.T) {
 // place
 // Spec R30: Revision 0 is the bare derived key; a rewrite or tail-fill has the covered entries'
 // maximum revision plus one
-// Spec SR19: Records first fill up the stream's last settled object, as a new revision within the
-// size limit
+// Spec SR19: New records are merged with the stream's last settled objects if their sizes and ages
+// allow, as a new revision within the size limit
 func TestChooseTailFill(t *testing.T) {
 	d, l := dials(), newLane(0)
 	tail := l.catalogRow(100, 100)

@@ -212,7 +212,8 @@ func TestProbeLargeFooter(t *testing.T) {
 	}
 }
 
-// Spec R40: A probe has up to 128 lookups in flight (an object of one catalog row needs only one)
+// Spec R40: A probe sends one lookup at a time: one for an object that a catalog row names, and one
+// for each page of refs otherwise
 func TestProbeScansOnceForACatalogRow(t *testing.T) {
 	r := newRig(t)
 	r.Unchecked = true
@@ -235,5 +236,46 @@ func TestProbeScansOnceForACatalogRow(t *testing.T) {
 	}
 	if most != 1 || reads != 3 || p.Found != plan.Stand || p.Spans != 400 {
 		t.Errorf("%d abreast, %d reads of 400 chunks, %v", most, reads, p.Found)
+	}
+}
+
+// An output that was never committed has its records in many refs, which the probe reads in pages.
+//
+// Spec C4, R38, R40.
+func TestAProbeNeedsEveryPageOfRefs(t *testing.T) {
+	const pages = 5
+	for failing := range pages + 1 { // 0: none
+		r := newRig(t)
+		r.Dials.ScanPage = 2
+		end := uint64(0)
+		for slot := range uint64(2*pages - 1) { // The first page has one ref.
+			end = r.putSpanRow(end, slot, 1)
+		}
+		publisher, _, _ := r.rewrite("publisher", r.output())
+		for len(r.Objects("data/")) == 0 {
+			publisher.Answer(0)
+		}
+		object, err := keys.ParseSettled(r.Objects("data/")[0].Key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		scans := 0
+		r.Deny = func(p *machinetest.Process, op *core.Op) (core.Outcome, bool) {
+			if op.Kind != core.KScan {
+				return core.OK, false
+			}
+			if len(p.Pending) != 1 {
+				t.Errorf("%d lookups are in flight", len(p.Pending))
+			}
+			scans++
+			return core.Unknown, scans == failing
+		}
+		want, wantScans := plan.Failed, failing
+		if failing == 0 {
+			want, wantScans = plan.Reapable, pages
+		}
+		if p, _ := r.probe(object, format.FooterWindow{}); p.Found != want || scans != wantScans {
+			t.Errorf("page %d fails: %v after %d pages, want %v after %d", failing, p.Found, scans, want, wantScans)
+		}
 	}
 }

@@ -43,12 +43,13 @@ var scenes = map[string]func(t *testing.T) (*rig, uint64){
 
 // Spec R1: Settle rewrite, GC and tail-fill choose different records, and copy them by one
 // protocol: read, write a new object, switch the refs
-// Spec R26: A settle rewrite deletes an intent as soon as the output has its ref
+// Spec R26: A settle rewrite deletes an intent as soon as the output has its ref, unless it has
+// adopted the intent or an upload got no answer
 // Spec SR21: Every output has an intent, and its upload cannot overwrite an object
-// Spec SR22: A commit swaps the window visible, then each intent resolves
-// Spec OR1: `due/orphan/{shard}/{objectKey}`: the intent that every auditor publish arms before
-// its PUT, with class and birth time
-// Spec OR2: Resolved by the publisher after its commit
+// Spec SR22: Each output has a commit that makes it visible, and then its intent is resolved
+// Spec OR1: `due/orphan/{shard}/{objectKey}`: the intent that every auditor publish arms before its
+// PUT, with the object's store and its birth time
+// Spec OR2: The publisher resolves it after its commit, with the exceptions of R26 and R27
 // Spec R46, R81, RC3, C42.
 func TestRewriteLife(t *testing.T) {
 	for name, scene := range scenes {
@@ -169,7 +170,7 @@ func TestRewriteRaces(t *testing.T) {
 // Spec R17: If the winning upload holds fewer records, the loser commits only the refs that it
 // covers whole
 // Spec R69: Crash after another upload won the key: the retry commits what that object holds, and
-// leaves the rest in slots
+// leaves the rest to its next output
 func TestRewriteTruncates(t *testing.T) {
 	r := newRig(t)
 	mid := r.putSpanRow(0, 0, 150, 7)
@@ -219,7 +220,14 @@ func TestRewriteRefuses(t *testing.T) {
 		op := a.Pending[0].Op
 		tail := op.Body[len(op.Body)-1].Bytes
 		r.PutObject(op.Obj(), c.stands(m, tail))
+		ref := r.rowsOfStream()[0].Version
 		r.runActors(inOrder, a)
+		if rows := r.rowsOfStream(); len(rows) != 1 || rows[0].Version != ref {
+			t.Errorf("%s: something was committed: %v", name, rows)
+		}
+		if c.fault == MidRow && a.Notes[core.NotePublishMidRow] != 1 {
+			t.Errorf("%s: the corruption is not reported: %v", name, a.Notes)
+		}
 		if *v != core.Broken || m.Fault != c.fault {
 			t.Errorf("%s: %v %v", name, *v, m.Fault)
 		}

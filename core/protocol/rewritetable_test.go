@@ -35,7 +35,7 @@ func stepName(m *Rewrite, op *core.Op) string {
 // reply stands for a request that was not applied, unless it is "landed". None
 // leads to a deletion, and the intent goes only where everything was answered.
 //
-// Spec R25: An intent is resolved only once a ref names the object
+// Spec R25: A rewrite resolves its intent only once a ref names the object
 // Spec C5: A stat is answered by a timeout, a 403, a 408, a 500, a 503. None of them is "absent".
 // A table: every reply of the store and the metastore × every duty → what it does.
 // Spec C10: A commit timed out but was applied; its retry loses the compare to itself. Success,

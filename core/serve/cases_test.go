@@ -31,7 +31,8 @@ func (w *world) pausePut(p *proc) {
 //
 // Spec G5: A settled chain's writer is a zombie: every slot of the pipeline is fenced, fences go
 // last
-// Spec G17: Late replicas and late fences: trim waits, garbage is deleted twice
+// Spec G17: Late replicas and late fences: a replica's request expires before its slot is trimmed, and
+// garbage is deleted only when no request can land any more
 // Spec C1: A writer is paused before its slot PUT; the chain is settled and trimmed past that
 // slot; the PUT goes through. It must not be acknowledged, and the slot that came back must not
 // stay.
@@ -150,7 +151,8 @@ func TestEveryStoreAway(t *testing.T) {
 // G19: a stream's tail lies in an epoch that two crashes have left behind.
 //
 // Spec ST5: A star settles a chain that keeps it from opening a stream; the duty settles all others
-// Spec G19: An open settles every epoch up to the one its writer record names
+// Spec G19: An open first settles the epoch that the stream's writer record names, even if that star
+// has begun others since
 func TestOpenAfterTwoCrashes(t *testing.T) {
 	w := newWorld(t, 9, "a")
 	c := newClient(w)
@@ -317,7 +319,7 @@ func (w *world) batchOf(star string, epoch uint64, n int) (protocol.Chain, []pro
 // rewrite to a standing marker, and every record stands once.
 //
 // Spec R53: The checkpoint never passes a slot that has no batch marker yet
-// Spec R54: An absorbed slot needs a rewrite exactly as long as its batch marker exists
+// Spec R54: An absorbed slot counts as not yet rewritten exactly as long as its batch marker exists
 // Spec ST17: Refs into the chain's slots arm batch markers exactly as a live absorb would
 // Spec G15: A zombie's absorb has nothing to compare: head and writer record, only beyond the end
 // Spec G14, SR1.
@@ -675,7 +677,8 @@ func TestRetentionFollowsRecordTime(t *testing.T) {
 // ST16: opens of a star that wait for one dead epoch share one walk of it: one
 // claim, none lost, and every one of them is opened.
 //
-// Spec ST16 (decision 0040): Within a process, all who want one chain settled share one settlement
+// Spec ST16 (decision 0040): A star's opens share one settlement of a chain, and so do an auditor's
+// markers
 func TestOpensShareOneWalk(t *testing.T) {
 	for seed := range uint64(20) {
 		w := newWorld(t, seed, "a")
@@ -753,7 +756,8 @@ func TestTheAbsorbNeverTrims(t *testing.T) {
 // Spec ST1.
 func TestMintAnnouncesOlderEpochs(t *testing.T) {
 	w := newWorld(t, 2, "a")
-	for epoch := uint64(1); epoch <= 3; epoch++ {
+	w.Dials.ScanPage = core.SpecDials().ScanPage
+	for epoch := uint64(1); epoch <= 34; epoch++ {
 		process := fmt.Sprint("p", epoch)
 		p := w.star(process, "s1")
 		w.Until("an epoch is minted", func() bool { return w.Row(keys.ChainHead("s1", epoch)).Rev != 0 })
@@ -769,7 +773,7 @@ func TestMintAnnouncesOlderEpochs(t *testing.T) {
 			t.Errorf("the marker of epoch %d is ripe at %v, minted at %d", epoch, got, w.Now)
 		}
 		for old := range epoch - 1 {
-			if !slices.Contains(at[old+1], w.Now) {
+			if isRecent := epoch-(old+1) <= 32; slices.Contains(at[old+1], w.Now) != isRecent {
 				t.Errorf("epoch %d was announced at %v; epoch %d was minted at %d", old+1, at[old+1], epoch, w.Now)
 			}
 		}

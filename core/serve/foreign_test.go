@@ -26,6 +26,7 @@ func slotOfAnother(stream, first uint64, now core.Ms) string {
 // it is, and of what came after it nobody can say.
 //
 // Spec F15: A star acknowledges only what it wrote itself, whatever stands below the cut
+// Spec C11.
 func TestAnothersSlotIsNotAcknowledged(t *testing.T) {
 	for _, at := range []struct {
 		name    string

@@ -239,8 +239,8 @@ func TestReadAnyReplica(t *testing.T) {
 // disturbs the star in nothing. There is no other watermark: no machine of the
 // serving side keeps one from one request to the next.
 //
-// Spec RT6 (decision 0041): The write goes to the stream's lease holder when there is one,
-// straight to the metastore when the stream is vacant
+// Spec RT6 (decision 0041): The watermark is written straight to the metastore, and holds even while a
+// star leads the stream
 func TestAWatermarkNeedsNoLeader(t *testing.T) {
 	w := newWorld(t, 5, "a")
 	c := newClient(w)

@@ -233,6 +233,8 @@ func TestFencingTokens(t *testing.T) {
 
 // A trim by a command acts as its record is absorbed, by whomever, and reaches at most to the
 // record itself.
+//
+// Spec RT11: An explicit trim moves the watermark, and arms a retention marker
 func TestTrimsByCommand(t *testing.T) {
 	for seed := range uint64(10) {
 		w, c, p, x := ledStream(t, seed)
@@ -254,6 +256,13 @@ func TestTrimsByCommand(t *testing.T) {
 		c.await(p, c.close(p))
 		if mark, err := format.DecodeNumber(w.Row(keys.Trim(x)).Val); err != nil || mark != end {
 			w.Failf("seed %d: the watermark is %d, want %d: %v", seed, mark, end, err)
+		}
+		markers := w.Keys("due/retention/")
+		if len(markers) == 0 {
+			w.Failf("seed %d: the trims have armed nothing", seed)
+		}
+		if due, err := keys.ParseDue(markers[0]); err != nil || due.Stream != keys.TrimOf(x) {
+			w.Failf("seed %d: %s is not the marker of a trim: %v", seed, markers[0], err)
 		}
 	}
 }

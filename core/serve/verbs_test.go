@@ -179,8 +179,6 @@ func trimTo(w *world, id, to uint64) (Trim, core.Verdict) {
 }
 
 // Every verb, with each reply lost, dropped or late in turn: it ends as it says.
-//
-// Spec RT11: An explicit trim only moves the watermark; it arms nothing
 func TestTrim(t *testing.T) {
 	w := newWorld(t, 1, "a")
 	c := newClient(w)

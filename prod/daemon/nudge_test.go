@@ -15,8 +15,6 @@ import (
 // A marker that is armed between two looks is taken when it is ripe, long before
 // the drain would look again; what ripens later is left to polling, and nothing of
 // the duty's work is done twice.
-//
-// Spec ST16.
 func TestAnAuditorIsNudged(t *testing.T) { synctest.Test(t, testAnAuditorIsNudged) }
 func testAnAuditorIsNudged(t *testing.T) {
 	d := DefaultDials()

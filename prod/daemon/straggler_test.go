@@ -13,6 +13,8 @@ import (
 )
 
 // An auditor removes what has landed after the duties had finished with its key.
+//
+// Spec C1, C14.
 func TestStragglersAreRemoved(t *testing.T) {
 	tier.Long(t)
 	synctest.Test(t, testStragglersAreRemoved)

@@ -227,7 +227,7 @@ func TestDeleteDialects(t *testing.T) {
 //
 // Spec C39: Ten keys, three per-key errors inside a 200 (AccessDenied, InternalError, NoSuchKey):
 // eight markers resolve, two stay.
-// Spec RC7, RC8.
+// Spec RC7, G10.
 func TestPerKeyErrors(t *testing.T) {
 	s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)

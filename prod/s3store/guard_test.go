@@ -260,7 +260,7 @@ func loseBucketUnderConnections(t *testing.T, home *shop) {
 	everybody(core.Absent) // and every connection stands
 	before := home.looks.Load()
 	everybody(core.Absent)
-	if n := home.looks.Load() - before; n > askers {
+	if n := home.looks.Load() - before; n > askers/5 {
 		t.Errorf("%d looks for %d answers", n, askers)
 	}
 	for what, ask := range harmless() {

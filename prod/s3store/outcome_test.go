@@ -173,7 +173,7 @@ func TestCopySourceAbsent(t *testing.T) {
 
 // C12: 409 twice, then 200; 409 for ever; 409 then a lost race.
 //
-// Spec C12: 409 twice on a conditional request, then 200. No one else won.
+// Spec C12: 409 twice on a conditional PUT, then 200. No one else won.
 func TestConditionalConflicts(t *testing.T) {
 	for _, op := range []core.Op{core.Create(obj, nil, soon()), core.Complete(obj, "u", []string{`"t"`}, soon())} {
 		for want, last := range map[core.Outcome]func(w http.ResponseWriter, r *http.Request){

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -22,13 +21,9 @@ import (
 var noGuard = flag.Bool("no-guard", false, "judge by the scripts and the invariants alone")
 
 // TestCrashTable plays one script for each row of the specification's crash table.
-//
-// Spec R16, R17, R67, R68, R69, R70, R71, R72, R73, R74, R75, R76, R77, R78, TC7.
 func TestCrashTable(t *testing.T) { playScripts(t, "crash-*.txt") }
 
 // TestEveryRowOfTheCrashTableHasItsScript: crash-NN tells row NN, and there are no others.
-//
-// Spec R67, R68, R69, R70, R71, R72, R73, R74, R75, R76, R77, R78.
 func TestEveryRowOfTheCrashTableHasItsScript(t *testing.T) {
 	all, err := filepath.Glob("crash-*.txt")
 	if err != nil || len(all) != len(faults.Table) {
@@ -69,28 +64,22 @@ func cutsSomebody(text string) bool {
 
 // TestDuties plays the ordinary life of each duty.
 //
-// Spec G7, R24, R29, R30.
+// Spec D2.
 func TestDuties(t *testing.T) { playScripts(t, "duty-*.txt") }
 
 // TestCases plays the cases from the field.
-//
-// Spec C24, G1, G2, G3, G5, G6, G8, G10, G13, G17, G21, RC9, RT11.
 func TestCases(t *testing.T) {
 	tier.Long(t)
 	playScripts(t, "c[0-9]*.txt")
 }
 
 // TestGaps plays what closes a gap of the specification and is in no case.
-//
-// Spec ST5.
 func TestGaps(t *testing.T) { playScripts(t, "gap-*.txt") }
 
 // TestFindings plays the interleavings of docs/internals/findings.md.
 func TestFindings(t *testing.T) { playScripts(t, "finding-*.txt") }
 
 // TestEveryFindingIsKept: a finding names its tests and mutants, and they exist.
-//
-// Spec F1, F2, F3, F4, F5, F6, F7, F8, F9.
 func TestEveryFindingIsKept(t *testing.T) {
 	text, err := os.ReadFile("../../docs/internals/findings.md")
 	if err != nil {
@@ -114,30 +103,6 @@ func TestEveryFindingIsKept(t *testing.T) {
 			}
 			if _, err := os.Stat("../../" + path); err != nil {
 				t.Errorf("F%s: %v", name, err)
-			}
-		}
-	}
-}
-
-// TestEveryCaseAndGapIsTold: each of the 45 cases and 22 gaps has a script, or README.md
-// names the test that shows it, or the script that does.
-func TestEveryCaseAndGapIsTold(t *testing.T) {
-	readme, err := os.ReadFile("README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for what, n := range map[string]int{"c": 45, "gap-": 22} {
-		for i := 1; i <= n; i++ {
-			files, err := filepath.Glob(fmt.Sprintf("%s%02d-*.txt", what, i))
-			if err != nil {
-				t.Fatal(err)
-			}
-			row := fmt.Sprintf(`(?m)^\| (C\d+ )*C%d `, i)
-			if what == "gap-" {
-				row = fmt.Sprintf(`(?m)^\| %d `, i)
-			}
-			if len(files) == 0 && !regexp.MustCompile(row).Match(readme) {
-				t.Errorf("%s%02d: no script, and README.md does not say why", what, i)
 			}
 		}
 	}

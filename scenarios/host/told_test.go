@@ -83,7 +83,8 @@ func TestARefusedLineHidesNothing(t *testing.T) {
 
 // The store takes a slot and never answers, and then its star ends. The record may be in.
 //
-// Spec W6: A client is told which of its records may be in, and none is acknowledged without the store's answer
+// Spec W6: An append that the store has not answered is not acknowledged, and its client is told that
+// its records may be in
 func TestARecordWithoutAnAnswerMayBeIn(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {

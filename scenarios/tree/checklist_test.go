@@ -147,9 +147,10 @@ func (c checklist) read(t *testing.T) {
 const departures = "\n## Departures\n"
 
 // departureRow has the requirements, their sentence, what Nova does, the reason, and the tests.
-var departureRow = regexp.MustCompile(`^\| ([A-Z]+[0-9]+(?:, [A-Z]+[0-9]+)*): [^|]+ \| [^|]+ \| [^|]+ \| [^|]+ \|$`)
+var departureRow = regexp.MustCompile(`^\| ([A-Z]+[0-9]+(?:, [A-Z]+[0-9]+)*): [^|]+ \| [^|]+ \| [^|]+ \| ([^|]+) \|$`)
 
-// markDepartures marks the requirements that the table of departures names, and returns its faults.
+// markDepartures marks the requirements that the table of departures names, and adds its tests to
+// theirs. It returns the faults of the table.
 func (c checklist) markDepartures(findings string) (faults []string) {
 	_, section, _ := strings.Cut(findings, departures)
 	_, table, found := strings.Cut(section, "---|\n")
@@ -169,6 +170,11 @@ func (c checklist) markDepartures(findings string) (faults []string) {
 				continue
 			}
 			c[id].departs = true
+			for test := range strings.SplitSeq(strings.ReplaceAll(m[2], "`", ""), ", ") {
+				if !slices.Contains(c[id].tests, test) {
+					c[id].tests = append(c[id].tests, test)
+				}
+			}
 		}
 	}
 	return faults
@@ -209,9 +215,9 @@ const preamble = `# Checklist
 Every requirement and the tests that fail without it. ` + "`make checklist`" + ` writes this page from
 the comments of the tests. The [glossary](docs/reference/words.md) explains the terms.
 
-A **departure** is a sentence of the specification that the product does not keep as written. Its
-tests hold a part of it, or what replaces it. [One table](docs/internals/findings.md#departures) says what
-Nova does instead, and why.
+Each row says what Nova does. It is marked as a **departure** if the specification says something else,
+or if Nova makes exceptions. [One table](docs/internals/findings.md#departures) has the specification's
+sentence, the difference and its reason.
 
 `
 
@@ -309,6 +315,7 @@ func TestAHoleInTheChecklistIsSeen(t *testing.T) {
 func TestDeparturesAreMarked(t *testing.T) {
 	for row, want := range map[string]string{
 		"| R1: says | does | why | test |":     "| R1 | **[Departure]",
+		"| R1: says | does | why | `a`, `b` |": " one | `a` `b` |",
 		"| R1: says | does |  | test |":        "needs four cells",
 		"| Some words | does | why | test |":   "needs four cells",
 		"| R1, R0: says | does | why | test |": "names R0, which is no requirement",

@@ -35,9 +35,8 @@ func lineOf(text, key string) string {
 // A text that is not a whole record is refused, and the reason is said: the run of what
 // is left of it would be another one.
 //
-// Spec I21: A record has each fact once and a checksum of all it says; it names its commit; what
-// it is damaged by, or too old or new for, is said; the command that is printed repeats the run
-// exactly
+// Spec I21: A record has each fact once and a checksum, and names its commit. One that is damaged, too
+// old or too new is refused with the reason. The command that a run prints has its seed and options
 // Spec I8.
 func TestRecordRefuses(t *testing.T) {
 	good := string(record.Run(sim.Config{Seed: 3, Effects: 100, Scene: clients.Nova}).Record.Encode())

@@ -49,7 +49,7 @@ func TestStory(t *testing.T) {
 		s, _ := story.OfRecord(rec, scene)
 		lines := s.Lines()
 		text := strings.Join(lines, "\n")
-		if len(lines) > story.MaxLines || len(s.Events) > story.MaxEvents || len(s.Events) == 0 {
+		if len(lines) > story.MaxLines || len(s.Events) > 12 || len(s.Events) == 0 {
 			t.Errorf("seed %d: %d lines, %d events", seed, len(lines), len(s.Events))
 		}
 		if !strings.Contains(text, "the bytes are stored") || !strings.Contains(text, "watched by orphan") {

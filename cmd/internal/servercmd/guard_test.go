@@ -32,7 +32,7 @@ func (s *deletable) CreateStream(context.Context, string, s2.CreateStream, strin
 // A browser on the operator's machine reaches every server on loopback. Clients that are
 // no browsers go on as before.
 //
-// Spec A1: No page of another site reaches a server of Nova's: not across origins, and not
+// Spec A1: By default no page of another site reaches a server of Nova's: not across origins, and not
 // under a name of its own that leads to loopback (DNS rebinding)
 func TestNoPageOfAnotherSiteReachesAServer(t *testing.T) {
 	w := newWeb(slog.New(slog.DiscardHandler))
