@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
@@ -168,22 +167,6 @@ func (e *Etcd) open(cfg *embed.Config) (err error) {
 	defer panicAsError(&err)
 	e.server, err = embed.StartEtcd(cfg)
 	return err
-}
-
-// EndLeases ends the leases of the previous process, for which a star would wait.
-func (e *Etcd) EndLeases(ctx context.Context) error {
-	client := e.NewClient()
-	defer func() { _ = client.Close() }() // It reports its own cancellation.
-	leases, err := client.Leases(ctx)
-	if err != nil {
-		return fmt.Errorf("list etcd's leases: %w", err)
-	}
-	for _, lease := range leases.Leases {
-		if _, err := client.Revoke(ctx, lease.ID); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-			return fmt.Errorf("end a lease of the previous process: %w", err)
-		}
-	}
-	return nil
 }
 
 func (e *Etcd) watch() {

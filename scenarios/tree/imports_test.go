@@ -46,7 +46,8 @@ var layers = []layer{
 	{folder: "internal/child"},
 	{folder: "internal/components"},
 	{folder: "internal/testkit/certtest"},
-	{folder: "internal/datadir", may: []string{"core", "core/backup", "core/keys", "internal/rowcache", "internal/wait"}, foreign: []string{"go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
+	{folder: "internal/datadir", may: []string{"core", "core/backup", "core/keys", "internal/leases", "internal/rowcache", "internal/wait"}, tests: []string{"core/format"}, foreign: []string{"go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
+	{folder: "internal/leases", pure: true, may: []string{"core", "core/format", "core/keys"}},
 	{folder: "internal/reload", foreign: []string{"github.com/aws"}},
 	{folder: "internal/provider/...", may: []string{"core", "internal/provider", "internal/reload"}, foreign: []string{"github.com/Azure/azure-sdk-for-go", "golang.org/x/oauth2", "golang.org/x/time"}},
 	{folder: "internal/remedy"},
@@ -89,7 +90,7 @@ var layers = []layer{
 	{folder: "prod/internal/start", pure: true},
 	{folder: "prod/internal/tenant", pure: true, may: []string{"core"}},
 	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/wait", "prod/exec"}, tests: []string{"internal/testkit/pgtest", "internal/testkit/steptest"}, foreign: []string{"github.com/jackc/pgx"}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/shipped", "internal/sizes", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/testkit/steptest", "internal/testkit/memfs", "internal/testkit/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
+	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/shipped", "internal/sizes", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/testkit/steptest", "internal/testkit/memfs", "internal/testkit/certtest", memstores, "internal/leases", "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }
