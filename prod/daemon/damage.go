@@ -201,6 +201,9 @@ func (s *Session) acceptRanges(ctx context.Context, ranges []AcceptedRange) (err
 			return err
 		}
 	}
+	if len(ranges) > 0 {
+		s.c.backUpOrder(ctx)
+	}
 	for i := range ranges {
 		if ranges[i].Lost, err = s.lostIn(ctx, &ranges[i].MissingRange); err != nil {
 			return err

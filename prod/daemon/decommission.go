@@ -37,5 +37,8 @@ func (s *Session) Decommission(ctx context.Context, o admin.Order, progress func
 		h.endAsCrash()
 		return false, m.Report, fmt.Errorf("decommission star %s: it goes on when it is run again: %w", o.Star, err)
 	}
+	if m.Report.Phase != 0 {
+		s.c.backUpOrder(ctx)
+	}
 	return v == core.Done, m.Report, h.releaseLeases(ctx)
 }

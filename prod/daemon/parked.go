@@ -72,6 +72,9 @@ func (s *Session) Unpark(ctx context.Context, o admin.Unparking) (admin.Unpark, 
 	if err := h.releaseLeases(ctx); err != nil {
 		return m, err
 	}
+	if m.PutBack+m.Moot > 0 {
+		s.c.backUpOrder(ctx)
+	}
 	if v != core.Done {
 		return m, fmt.Errorf("put parked markers back: %w: do the metastore and the stores answer? Markers get new dates, and so the stores' clocks are asked", ErrUndecided)
 	}

@@ -37,13 +37,7 @@ func (p *pauseCopies) answered(op *core.Op, r *core.Reply) {
 	if op.Kind != core.KScan || op.Key != p.scan.Key || r.Outcome != core.OK {
 		return
 	}
-	seen := map[string]string{}
-	for _, row := range r.Rows {
-		if q, err := keys.ParsePause(row.Key); err == nil {
-			pause, _ := format.DecodePause(row.Val) // A damaged row has no end, and is not restored.
-			seen[keys.PauseObject(q, pause.Until)] = row.Val
-		}
-	}
+	seen := copiesOfPauses(r.Rows)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.seen = seen; p.isStale() {
@@ -52,6 +46,18 @@ func (p *pauseCopies) answered(op *core.Op, r *core.Reply) {
 		default:
 		}
 	}
+}
+
+// copiesOfPauses returns the values of the pauses among some rows, by the keys of their copies.
+func copiesOfPauses(rows []core.Row) map[string]string {
+	copies := map[string]string{}
+	for _, row := range rows {
+		if q, err := keys.ParsePause(row.Key); err == nil {
+			pause, _ := format.DecodePause(row.Val) // A damaged row has no end, and is not restored.
+			copies[keys.PauseObject(q, pause.Until)] = row.Val
+		}
+	}
+	return copies
 }
 
 // isStale is true at first: a pause may have been resumed while no auditor ran. p.mu is held.
@@ -80,6 +86,28 @@ func (p *pauseCopies) keep(ctx context.Context, c *Cluster, log *slog.Logger) {
 			p.mu.Unlock()
 		}
 	}
+}
+
+// CopyPauses brings the copies of the pauses up to date, which auditors do only at their next scan.
+// It is the one write that a cluster with Config.Looks allows, since it needs no term.
+func (c *Cluster) CopyPauses(ctx context.Context) error {
+	if err := c.CheckHome(); err != nil {
+		return err
+	}
+	from, end := keys.PausesRange()
+	page, err := c.meta.Rows(ctx, 0, from, end, mostPauseCopies)
+	if err != nil {
+		return err
+	}
+	h, err := c.newHost("pauses", nil, c.Log, nil)
+	if err != nil {
+		return err
+	}
+	defer h.endAsCrash() // It holds no lease.
+	if !c.copyPauses(ctx, h.driver, copiesOfPauses(page.Rows)) {
+		return h.driver.Explain(fmt.Errorf("%s takes no writes", c.named(c.identity.Home())))
+	}
+	return nil
 }
 
 // mostPauseCopies is far more than there are queues.

@@ -266,3 +266,14 @@ func (c *Cluster) renewBackups(ctx context.Context) error {
 	}
 	return c.BeginBackups(ctx)
 }
+
+// backUpOrder keeps a restore from undoing an operator's order, which the change log lacks. The order
+// holds even if this fails.
+func (c *Cluster) backUpOrder(ctx context.Context) {
+	if !keepsBackups(c.identity) {
+		return
+	}
+	if _, err := c.takeBackup(ctx); err != nil {
+		c.Log.Warn("a restore would undo this command until the next backup: run "+c.Spell.Command("nova backup now"), "err", err)
+	}
+}

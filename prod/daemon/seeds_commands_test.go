@@ -246,3 +246,11 @@ func (s *clusterSeed) oneIn(n int, label string) bool { return s.below(label, n)
 func oneOf[V any](s *clusterSeed, label string, values ...V) V {
 	return values[s.below(label, len(values))]
 }
+
+// expectBackup requires that a command which has changed rows outside the change log has just taken a backup.
+func (s *clusterSeed) expectBackup(ctx context.Context, c *Cluster, changed bool) {
+	const justNow = 200
+	if list, err := c.listBackups(ctx); changed && err == nil && !s.disturbed() {
+		s.expect(len(list.Backups) > 0 && WallClock()-list.Backups[0].Began < justNow, "a restore must not undo an order: the backups are %v", list.Backups)
+	}
+}

@@ -226,6 +226,7 @@ func (s *clusterSeed) acceptLossIn(only string) {
 		if err != nil {
 			return err
 		}
+		s.expectBackup(ctx, session.c, len(ranges) > 0)
 		s.checkRecords()
 		for _, b := range s.live(unreadable) {
 			s.expect(!b.mayBeLost, "%v, although its loss is accepted: %+v", b, ranges)

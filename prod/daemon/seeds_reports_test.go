@@ -295,6 +295,7 @@ func (s *clusterSeed) parkAndPutBack() {
 		s.expect(unlisted == 0 && (left.Parked > 0) == (left.Hindrance() != ""), "%d markers are not listed; %+v", unlisted, left)
 		u, err := session.Unpark(ctx, admin.Unparking{})
 		s.expect(err != nil || len(s.rows(keys.ParkRange())) == int(u.Stays) && (u.Stays == 0 || s.disturbed()), "markers stay parked")
+		s.expectBackup(ctx, session.c, err == nil && u.PutBack > 0)
 		return errors.Join(failed, err)
 	}))
 }
