@@ -57,6 +57,8 @@ type State struct {
 
 	// Overtaken is the unfinished run before Pending, or "". The source keeps its mark too.
 	Overtaken Run `json:",omitempty"`
+	// Stopped says that no process of the cluster ran while the last run listed the source. See Start.
+	Stopped bool `json:",omitempty"`
 }
 
 // StateKey is the key of a target's n-th state.

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // settingsName is the file that makes a directory one of nova serve.
@@ -38,6 +40,17 @@ func ReadSettings(dir string) (map[string]string, error) {
 }
 
 func socketIn(dir string) string { return filepath.Join(dir, "run", "etcd") }
+
+// IsRunning reports whether a server listens on the directory's socket. Trying the lock could make a start fail.
+func IsRunning(dir string) (bool, error) {
+	conn, err := net.Dial("unix", socketIn(dir))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	return true, conn.Close()
+}
 
 func readSettings(dir string) (map[string]string, error) {
 	path := filepath.Join(dir, settingsName)

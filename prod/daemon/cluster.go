@@ -99,6 +99,7 @@ type Cluster struct {
 	objects  map[core.Store]exec.ObjectStore
 	gate     *gate.Gate // nil for whoever only looks, or restores
 	unprobed bool       // the stores are not asked what they can do
+	move     move
 
 	latest       atomic.Pointer[format.Membership] // as it was read last; nil: as at the start
 	replications replications
@@ -137,7 +138,7 @@ func (c *Cluster) now() core.Ms {
 // Open opens a cluster that Init has made. It compares which cluster the metastore and every
 // bucket belong to, probes every store for the abilities that Nova needs, and reads the
 // generation, or begins with the first. It refuses dials that break a contract, a bucket of
-// another cluster, a store that lacks an ability, and an etcd that is older than the buckets. A
+// another cluster, a store that lacks an ability or is an incomplete copy, and an etcd that is older than the buckets. A
 // store that does not answer keeps no process from starting: it counts as down until it answers.
 func Open(ctx context.Context, c Config) (*Cluster, error) {
 	cl, err := newCluster(&c)
@@ -243,6 +244,7 @@ func (c *Cluster) open(ctx context.Context, from *Config) error {
 	if err := c.checkAgreement(); err != nil {
 		return err
 	}
+	c.move.expect(c.identity, from)
 	return c.connect(ctx, from)
 }
 
@@ -258,7 +260,11 @@ func (c *Cluster) connect(ctx context.Context, from *Config) error {
 	if c.Generation, err = c.readGeneration(ctx, meta); err != nil {
 		return err
 	}
-	return c.openGate(ctx)
+	if err := c.openGate(ctx); err != nil {
+		return err
+	}
+	c.finishMove(ctx)
+	return nil
 }
 
 // readGeneration reads the cluster's generation, or begins with 1.

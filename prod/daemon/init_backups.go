@@ -9,14 +9,15 @@ import (
 	"nova/prod/exec"
 )
 
-// open opens the cluster as if its row said m. Open, which follows an Init, probes the stores.
-func (i *initialization) open(ctx context.Context, m format.Membership) (*Cluster, error) {
+// open opens the cluster as if its row said m instead of old. Open, which follows an Init, probes the stores.
+func (i *initialization) open(ctx context.Context, old, m format.Membership) (*Cluster, error) {
 	config := i.Config
 	c, err := newCluster(&config)
 	if err != nil {
 		return nil, err
 	}
 	c.identity, c.unprobed = m, true
+	c.move.expect(old, &config)
 	if err = c.connect(ctx, &config); err == nil {
 		err = c.awaitFirstCheck(ctx)
 	}
@@ -34,7 +35,7 @@ func (i *initialization) commit(ctx context.Context, meta exec.Session, old, nex
 		return meta.Txn(ctx, writes)
 	}
 	refused := core.Reply{Outcome: core.Refused}
-	c, err := i.open(ctx, next)
+	c, err := i.open(ctx, old, next)
 	if err != nil {
 		return refused, err
 	}
@@ -53,7 +54,7 @@ func (i *initialization) commit(ctx context.Context, meta exec.Session, old, nex
 // backUp checks etcd, and takes backups unless the retained ones exist and have the cluster's row
 // as it is now: a restore takes its stores and dials from them. The backups may outlast within.
 func (i *initialization) backUp(ctx, within context.Context, m format.Membership) error {
-	c, err := i.open(within, m)
+	c, err := i.open(within, m, m)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"nova/core/format"
 	"nova/internal/remedy"
 	"nova/prod/exec"
+	"nova/prod/mirror"
 	"nova/prod/s3store"
 )
 
@@ -65,7 +66,7 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 	admitted.Wait()
 	for i, s := range stores {
 		errs[i] = c.avoidUploads(errs[i])
-		if err := errs[i]; isUnfit(err) || ctx.Err() != nil {
+		if err := errs[i]; isUnfit(err) || errors.As(err, new(failedRead)) || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		}
 		o, err := c.behindCaches(from, s, s.Name(), buckets[i])
@@ -144,26 +145,34 @@ func (c *Cluster) strangerError(ctx context.Context, s *s3store.Store) error {
 	return remedy.ShareBucket.Errorf("bucket %s is none of %s, and holds %s", s.Bucket(), c.identity.Cluster, listClusters(others))
 }
 
-// admitStore asks a store whose it is and what it can do.
+// admitStore asks a store whose it is, whether it is a copy, and what it can do.
 func (c *Cluster) admitStore(ctx context.Context, s *s3store.Store) error {
-	ctx, cancel := context.WithTimeout(ctx, max(admitWithin, admitRequests*c.s3.Latency()))
+	within := max(admitWithin, admitRequests*c.s3.Latency())
+	asking, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	if err := s.BelongsTo(ctx, c.identity.Cluster); isUnfit(err) {
-		return strayedError(ctx, s, err)
-	} else if err != nil {
+	if err := s.BelongsTo(asking, c.identity.Cluster); isUnfit(err) {
+		return strayedError(asking, s, err)
+	} else if err != nil || c.looks {
 		return err
 	}
-	if c.looks || c.unprobed {
-		return nil
+	needsProbe, unchecked := c.checkMove(ctx, s) // Its time grows with a copy.
+	if isUnfit(unchecked) || (c.unprobed && !needsProbe) {
+		return unchecked
 	}
-	_, err := s.Probe(ctx)
+	probing, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	_, err := s.Probe(probing)
+	endsStart := isUnfit(err) && !errors.Is(err, s3store.ErrUploads)
+	if unchecked != nil && !endsStart {
+		return unchecked
+	}
 	return err
 }
 
 // isUnfit reports whether a store was refused for what it is. Any other error says that
 // it did not answer, and may do so later.
 func isUnfit(err error) bool {
-	return errors.As(err, new(*s3store.WrongStore)) || errors.Is(err, s3store.ErrAbility)
+	return errors.As(err, new(*s3store.WrongStore)) || errors.Is(err, s3store.ErrAbility) || errors.Is(err, mirror.ErrIncomplete)
 }
 
 const (

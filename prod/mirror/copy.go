@@ -73,6 +73,10 @@ type copier struct {
 	isSpare    func(key string) bool // see mirror.Losses.IsSpare
 	spared     sync.Map              // the keys of such objects that are damaged
 
+	activity   func(context.Context) Activity // see Source.Activity
+	wasStopped bool                           // the cluster, after firstTerm was listed
+	firstTerm  string
+
 	listedChains  chainStarts // nil until the listings of a run have been too slow
 	goneMeanwhile []core.Item // see mirror.Listings.GoneMeanwhile
 
@@ -135,6 +139,9 @@ func (c *copier) copy(ctx context.Context, m format.Membership, to *s3store.Stor
 	if err := c.prepare(ctx, m, probe); err != nil {
 		return err
 	}
+	if err := c.noteStop(ctx); err != nil {
+		return err
+	}
 	for n := 1; ; n++ {
 		err := c.run(ctx)
 		if !errors.Is(err, errGone) && !errors.Is(err, errChanged) {
@@ -169,6 +176,7 @@ func (c *copier) run(ctx context.Context) error {
 	if err := c.checkSlots(ctx, chosen, recent); err != nil {
 		return err
 	}
+	plan.After.Stopped = c.wasStopped && mirror.NewestTerm(chosen) == c.firstTerm
 	addedBefore := c.addedBytes.Load()
 	if err := c.transfer(ctx, t, &plan); isFull(err) {
 		return &lackOfRoom{Shown(c.place), bytesOf(plan.Add, plan.Last) - (c.addedBytes.Load() - addedBefore), plan.Bytes, bytesOf(earlier.Among(present)), err}
@@ -178,6 +186,9 @@ func (c *copier) run(ctx context.Context) error {
 	c.Done = Done{
 		To: c.place, Began: run.Began(), SameDisk: c.SameDisk, Volatile: c.Volatile, Lossy: c.lossy.Load(),
 		Objects: len(plan.After.Objects), Bytes: plan.Bytes,
+	}
+	if plan.After.Stopped {
+		c.StoppedIn = c.firstTerm
 	}
 	if c.Done.SameDisk {
 		c.Log.Warn("the copy is on the server's own file system, or in its own bucket, and would be lost with it: is the other disk mounted?", "in", Shown(c.place))

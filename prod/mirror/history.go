@@ -26,6 +26,8 @@ type Done struct {
 	Lossy    bool    `json:"lossy,omitempty"` // it lacks something that the source has lost
 	Objects  int     `json:"objects"`
 	Bytes    int64   `json:"bytes"`
+	// StoppedIn is the key of the source's last term, if the cluster was stopped.
+	StoppedIn string `json:"stopped_in,omitempty"`
 }
 
 // Failure describes the last run to a target, which has failed.

@@ -19,8 +19,11 @@ type Source struct {
 	Store   core.Store     // the name by which the cluster knows it
 	Cluster string         // name or id; may be empty if the store holds only one
 	// IsStopped reports whether no server of the cluster runs. It may take long, and is called only for a gap
-	// that a crash could have left. nil: that is not known.
+	// that a crash could have left, or if Activity leaves a doubt. nil: that is not known.
 	IsStopped func(context.Context, format.Membership) bool
+	// Activity is called once. If it is nil, the run does not find out whether the cluster is stopped, and the
+	// cluster cannot move to the copy without a restore.
+	Activity func(context.Context) Activity
 }
 
 // Target is where Run copies to.
@@ -44,6 +47,7 @@ func Run(ctx context.Context, source Source, to Target, o Options) (r Result, er
 	}
 	defer from.Endpoint().Close()
 	c := newCopier(from, to.Place, o)
+	c.activity = source.Activity
 	return c.recorded(ctx, func(m format.Membership) error {
 		if source.IsStopped != nil {
 			c.isStopped = sync.OnceValue(func() bool { return source.IsStopped(ctx, m) })

@@ -68,7 +68,8 @@ func receipt(move string) core.Obj {
 	return core.Obj{Store: dirstore.Name, Key: s3store.MovesPrefix + move}
 }
 
-// CheckReceipt refuses any upload of a cluster but the one to which it has moved.
+// CheckReceipt refuses any upload of a cluster but the one to which it has moved. It leaves a copy by
+// nova backup copy to mirror.CheckStart, since the cluster may move on.
 func CheckReceipt(ctx context.Context, to s3store.Config, c format.Cluster, move string) error {
 	to.Cluster = c
 	bucket, err := connect(to)
@@ -80,6 +81,11 @@ func CheckReceipt(ctx context.Context, to s3store.Config, c format.Cluster, move
 	defer cancel()
 	reply, err := bucket.Do(ctx, core.Stat(receipt(move)), nil)
 	if reply.Outcome == core.Absent {
+		for _, sign := range []string{copies.StatesPrefix, copies.MovesPrefix + copies.Moved} {
+			if page, err := bucket.Do(ctx, core.List(dirstore.Name, sign, "", 1), nil); err != nil || len(page.Items) > 0 {
+				return err
+			}
+		}
 		return fmt.Errorf("bucket %s has another upload than the one to which the server has moved, since it lacks the empty object %s: check --bucket", bucket.Bucket(), path.Join(to.Prefix, c.ID, receipt(move).Key))
 	}
 	return err

@@ -38,6 +38,9 @@ func (g *Gate) BeginTerm() {
 	}
 }
 
+// TakeTerm takes that term now, and reports whether it has succeeded.
+func (g *Gate) TakeTerm(ctx context.Context) bool { return g.awaitTerm(ctx) == core.OK }
+
 // awaitTerm returns OK once the process may stamp, and otherwise the outcome of its transaction.
 func (g *Gate) awaitTerm(ctx context.Context) core.Outcome {
 	a := g.attemptTerm()

@@ -1,0 +1,48 @@
+package connect
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"nova/cmd/internal/cmdio"
+	"nova/internal/datadir"
+	"nova/prod/mirror"
+)
+
+// renewedWithin is longer than any process waits between two renewals of its lease.
+const renewedWithin = 7 * time.Second
+
+// Activity is mirror.Source.Activity. It knows nothing of a fleet's etcd.
+func (c *ClusterFlags) Activity(ctx context.Context, cmd *cmdio.Call) mirror.Activity {
+	var active bool
+	var err error
+	switch {
+	case cmd.Target.Dir != "":
+		active, err = datadir.IsRunning(cmd.Target.Dir)
+	case c.Postgres.URL != "":
+		active, err = c.Postgres.isInUse(ctx)
+	default:
+		return mirror.ActivityUnknown
+	}
+	switch {
+	case err != nil:
+		return mirror.ActivityUnknown
+	case active:
+		return mirror.Active
+	}
+	return mirror.Inactive
+}
+
+func (p *PostgresFlags) isInUse(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, postgresStatusWithin)
+	defer cancel()
+	observer := *p
+	observer.observes = true
+	db, err := observer.Open(ctx, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return false, err
+	}
+	defer db.Close()
+	return db.IsInUse(ctx, renewedWithin)
+}
