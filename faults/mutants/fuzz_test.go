@@ -103,7 +103,7 @@ func FuzzParsePlanted(f *testing.F) {
 		marked := false
 		for _, e := range p.Edits {
 			marked = marked || strings.Contains(e.Replace, "Planted()")
-			if filepath.Clean(e.File) != e.File || !strings.HasPrefix(e.File, "core/") && !strings.HasPrefix(e.File, "prod/") && !strings.HasPrefix(e.File, "internal/rowcache/") || !strings.HasSuffix(e.File, ".go") {
+			if filepath.Clean(e.File) != e.File || (!strings.HasPrefix(e.File, "core/") && !strings.HasPrefix(e.File, "prod/") && !strings.HasPrefix(e.File, "internal/")) || !strings.HasSuffix(e.File, ".go") {
 				t.Fatalf("it changes %q", e.File)
 			}
 			if e.Find == "" && (e.Replace == "" || e.Scope != "") {

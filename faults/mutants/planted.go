@@ -179,7 +179,7 @@ func (p *Planted) edits(text string) error {
 // source reports whether bugs can be planted in a file: it is a source file of the core, or of
 // a production host. Bugs of hosts are found by the hosts' own tests.
 func source(file string) bool {
-	return path.Clean(file) == file && (strings.HasPrefix(file, "core/") || strings.HasPrefix(file, "prod/") || strings.HasPrefix(file, "internal/rowcache/")) && strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go")
+	return path.Clean(file) == file && (strings.HasPrefix(file, "core/") || strings.HasPrefix(file, "prod/") || strings.HasPrefix(file, "internal/")) && strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go")
 }
 
 // Files returns the files that the bug changes, in the order of its edits.

@@ -2,6 +2,7 @@ package memstores
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -108,5 +109,21 @@ func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():
+	}
+}
+
+// ReplaceLeases ends all leases, as the start of an embedded etcd does. Each leased row that has time left gets a new one.
+func (m *Model) ReplaceLeases(left func(core.Row) core.Ms) {
+	m.Mu.Lock()
+	defer m.Mu.Unlock()
+	before := m.World.Clone()
+	m.World.Expire(math.MaxInt64)
+	m.Publish()
+	for i := range before.Meta.Len() {
+		row := before.Meta.Row(i)
+		if _, stays := m.World.Meta.Lookup(row.Key); !stays && left(row) > 0 {
+			m.World.Meta.Grant(row.Key, now()+left(row))
+			m.Apply(core.Txn(core.PutLeased(row.Key, row.Val)), world.When{Admitted: now(), Session: row.Key})
+		}
 	}
 }
