@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"nova/internal/shipped"
 )
 
 func TestSmallAppendsJoinAFullSlot(t *testing.T) {
@@ -54,4 +56,10 @@ func TestAFlightIsKeptForSmallAppends(t *testing.T) {
 			t.Errorf("without small appends, %d slots are in flight", len(b.flights))
 		}
 	})
+}
+
+func TestAPartHoldsAWholeChunk(t *testing.T) {
+	if d := shipped.Dials(); d.PartMax-d.PartMin < joinedBytes {
+		t.Errorf("parts of %d to %d bytes may cut a chunk of %d, which then has no checksum", d.PartMin, d.PartMax, joinedBytes)
+	}
 }
