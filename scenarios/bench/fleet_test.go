@@ -32,13 +32,17 @@ var (
 	fixed     = flag.Bool("fixed-latency", false, "add exactly 30 ms to each write and 15 ms to each read")
 )
 
-// startFleet starts stores with about the latency of Amazon S3: medians of 30 ms for a write and 26 ms
-// for a read, and a p99 of three times that.
 func startFleet(b *testing.B, nova novabin.Binary, c fleet.Config) *fleet.Fleet {
+	return fleet.Start(b, nova, withLatency(c))
+}
+
+// withLatency gives stores about the latency of Amazon S3: medians of 30 ms for a write and 26 ms
+// for a read, and a p99 of three times that.
+func withLatency(c fleet.Config) fleet.Config {
 	if !*fixed {
 		c.ReadLatency, c.Tail = cmp.Or(c.ReadLatency, 26*time.Millisecond), 3
 	}
-	return fleet.Start(b, nova, c)
+	return c
 }
 
 func current(b *testing.B) novabin.Binary {

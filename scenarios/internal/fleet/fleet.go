@@ -6,6 +6,8 @@ package fleet
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"slices"
@@ -48,6 +50,7 @@ type Fleet struct {
 	config Config
 	s3     embedded.Endpoint
 	s3Dir  string
+	store  http.Handler // the S3 server, if it is in this process
 	etcd   *embedded.EtcdProcess
 	cutOff sync.Map // names of buckets
 }
@@ -73,6 +76,14 @@ func Start(tb testing.TB, nova novabin.Binary, c Config) *Fleet {
 		tb.Fatalf("nova init: %v\n%s", err, out)
 	}
 	return f
+}
+
+// OnStore returns a fleet without a metastore, whose S3 server is a handler. Only the latencies of c apply.
+func OnStore(tb testing.TB, store http.Handler, c Config) *Fleet {
+	server := httptest.NewServer(store)
+	tb.Cleanup(server.Close)
+	s3 := embedded.Endpoint{URL: server.URL, AccessKey: "unchecked", SecretKey: "unchecked"}
+	return &Fleet{tb: tb, config: c, dir: tb.TempDir(), store: store, s3: s3}
 }
 
 func (f *Fleet) startFirstEtcd() {

@@ -75,7 +75,7 @@ type proxy struct {
 	readLatency  time.Duration
 	writeLatency time.Duration
 	sigma        float64 // of the logarithm of a latency
-	forward      httputil.ReverseProxy
+	forward      http.Handler
 	cutOff       *sync.Map
 
 	mu        sync.Mutex
@@ -87,13 +87,16 @@ type proxy struct {
 func (f *Fleet) startProxy() *proxy {
 	target, err := url.Parse(f.s3.URL)
 	must(f.tb, err)
-	p := &proxy{cutOff: &f.cutOff, readLatency: cmp.Or(f.config.ReadLatency, ReadLatency), counts: Requests{}, forward: httputil.ReverseProxy{
+	p := &proxy{cutOff: &f.cutOff, readLatency: cmp.Or(f.config.ReadLatency, ReadLatency), counts: Requests{}, forward: &httputil.ReverseProxy{
 		// The Host header is signed, so it stays.
 		Rewrite:    func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = target.Scheme, target.Host },
 		Transport:  &http.Transport{MaxIdleConnsPerHost: 1024, DisableCompression: true},
 		BufferPool: &buffers{},
 		ErrorLog:   log.New(io.Discard, "", 0),
 	}}
+	if f.store != nil {
+		p.forward = f.store
+	}
 	p.writeLatency = WriteLatency
 	p.sigma = math.Log(max(f.config.Tail, 1)) / (math.Sqrt2 * math.Erfinv(2*0.99-1))
 	server := httptest.NewServer(p)

@@ -18,7 +18,7 @@ import (
 	"nova/prod/client"
 )
 
-// Request is a JSON request of the S2 API to the default basin. Path is relative to /v1.
+// Request is a request of the S2 API to the default basin. Path is relative to /v1.
 type Request struct{ Method, Path, Body string }
 
 // Conn is one HTTP/1.1 connection to any server of the S2 API. It costs less processor time than
@@ -28,6 +28,7 @@ type Conn struct {
 	in       *bufio.Reader
 	out      []byte
 	host     string
+	media    string // of the bodies that it sends
 	deadline time.Time
 }
 
@@ -37,7 +38,7 @@ func Dial(url string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{Conn: c, in: bufio.NewReader(c), host: c.RemoteAddr().String()}, nil
+	return &Conn{Conn: c, in: bufio.NewReader(c), host: c.RemoteAddr().String(), media: "application/json"}, nil
 }
 
 // Send sends a request that accepts a media type, and reads the head of the answer.
@@ -49,8 +50,8 @@ func (c *Conn) Send(r Request, accept string) (*http.Response, error) {
 }
 
 func (c *Conn) write(r Request, accept string) error {
-	c.out = fmt.Appendf(c.out[:0], "%s /v1%s HTTP/1.1\r\nHost: %s\r\nS2-Basin: %s\r\nAccept: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
-		r.Method, r.Path, c.host, client.DefaultBasin, accept, len(r.Body), r.Body)
+	c.out = fmt.Appendf(c.out[:0], "%s /v1%s HTTP/1.1\r\nHost: %s\r\nS2-Basin: %s\r\nAccept: %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s",
+		r.Method, r.Path, c.host, client.DefaultBasin, accept, c.media, len(r.Body), r.Body)
 	if now := time.Now(); c.deadline.Sub(now) < 4*time.Minute {
 		c.deadline = now.Add(5 * time.Minute)
 		if err := c.SetDeadline(c.deadline); err != nil {
@@ -88,6 +89,7 @@ type Unary struct {
 	Request func(i int) Request
 
 	MayBeRefused bool // 429 is counted, and does not end the load
+	Protobuf     bool // the bodies are not JSON
 }
 
 // Timing is the result of a load.
@@ -107,6 +109,9 @@ func (u Unary) Run(url string) (Timing, error) {
 			return Timing{}, err
 		}
 		defer func() { _ = c.Close() }()
+		if u.Protobuf {
+			c.media = "application/protobuf"
+		}
 		conns[i] = c
 	}
 	var (

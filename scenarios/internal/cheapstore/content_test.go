@@ -1,0 +1,27 @@
+package cheapstore
+
+import (
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestEveryRangeIsUnpackedAsItWas(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var text string
+		var c content
+		for range 3 {
+			runs := rapid.SliceOf(rapid.SampledFrom([]string{"a", "x", string(filler[:31]), string(filler[:300])}))
+			b := strings.Join(runs.Draw(t, "block"), "")
+			text, c = text+b, append(c, block{pack([]byte(b)), 0, len(b)})
+		}
+		from := rapid.IntRange(0, len(text)).Draw(t, "from")
+		to := rapid.IntRange(from, len(text)).Draw(t, "to")
+		var got strings.Builder
+		c.slice(from, to).send(&got)
+		if got.String() != text[from:to] {
+			t.Errorf("got %q, want %q", got.String(), text[from:to])
+		}
+	})
+}
