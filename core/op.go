@@ -29,7 +29,7 @@ const (
 	KTake  // Key: the queue's name → Val: the next request; no answer while there is none
 	KGive  // Key: the queue's name, Val: the answer → OK
 	KFetch // Obj, Off, Len, CRC, Num: sink → OK once the bytes are in the sink; Damaged: wrong checksum
-	KStage // Obj, Len → OK; a hint that the object's bytes will soon be read
+	KStage // Obj, Off, Len → OK; a hint that the slot's small chunks will soon be read
 
 	Kinds = int(KStage) + 1
 )
@@ -81,6 +81,10 @@ type Piece struct {
 	From     Obj    // Range
 	Also     []Obj  // Range: replicas of From, to try in order if From is absent
 	Off, Len int64  // Blob, Range
+
+	// FooterOff and FooterLen say where the footer of From is, or are 0. They only help a host to share the
+	// fetch of a slot's small chunks, and transcripts omit them.
+	FooterOff, FooterLen int64
 }
 
 // Size is the number of bytes of the piece.
@@ -196,6 +200,13 @@ func Check(o Obj, off, n int64, crc uint32) Op { return Fetch(o, off, n, crc, No
 
 // Stage hints that an object of n bytes will soon be read.
 func Stage(o Obj, n int64) Op { return Op{Kind: KStage, Store: o.Store, Key: o.Key, Len: n} }
+
+// StageSlot hints that small chunks of a slot of n bytes will soon be read, and says where its footer begins.
+func StageSlot(o Obj, footerOff, n int64) Op {
+	op := Stage(o, n)
+	op.Off = footerOff
+	return op
+}
 
 // Obj is the object that a store operation addresses.
 func (o *Op) Obj() Obj { return Obj{o.Store, o.Key} }

@@ -35,8 +35,7 @@ type rewriteBatch struct {
 	streams []streamRange // that no plan has had yet, ascending; immutable
 	plan    memberPlan
 	warm    warmSet
-	// onlySmall means that no chunk is large. So the horizon bounds the bytes of all members together.
-	onlySmall bool
+	quiet   []uint64 // see quietStreams; none without a horizon, which bounds the bytes of all together; immutable
 
 	// Of all plans so far.
 	left     leftover
@@ -55,7 +54,6 @@ const (
 	batchNextPlan
 	batchJudgeStreams
 	batchRewriteMembers
-	batchChooseWidth
 )
 
 // Step works on the marker. The verdict is the worst of its streams. The process runs so many eras now.
@@ -109,15 +107,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite, eras i
 			if !b.plan.judge(t, e, era, b.missing) {
 				return core.Working
 			}
-			b.step = batchChooseWidth
-		case batchChooseWidth:
-			if b.onlySmall && len(b.plan.members) > e.Dials.MemberWidth {
-				needed, answered := needsRoom(&era.call, t, e)
-				if !answered {
-					return core.Working
-				}
-				b.plan.wide = needed || plan.IsOverdue(&e.Dials, &b.marker, t.Now)
-			}
+			b.plan.putQuietFirst(b.quiet)
 			b.step = batchRewriteMembers
 		case batchRewriteMembers: // The slots are staged meanwhile.
 			rewritten := b.plan.rewrite(t.Branch(1), e, era, b.sharedLimits(eras), &b.warm)
@@ -146,7 +136,7 @@ func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrit
 	byLinger := b.limits.sizeTrigger > 0
 	if len(all) > 1 && d.StagedBytes > 0 {
 		b.limits.reach = b.stagedSlots(d)
-		b.onlySmall = !b.hasLargeChunk(d)
+		b.quiet = b.quietStreams(d, all)
 	}
 	b.streams = slices.DeleteFunc(all, era.hasRewritten)
 	t.Note(core.NoteMemberCovered, int64(len(all)-len(b.streams)))

@@ -131,35 +131,38 @@ func uniteRanges(ranges []streamRange) (streams []streamRange) {
 	return streams
 }
 
-// memoryWeight is how many bytes of Dials.StagedBytes a byte of the cache's memory counts for.
-const memoryWeight = 64
-
-// stagedSlots is how many slots like those of the batch fit into Dials.StagedBytes, and at least the
-// batch. Members that went further would evict the slots that the next members need, and fetch a
-// slot for every chunk. The host stages a slot with its large chunks, unless the small ones are few
-// enough to stay in memory.
+// stagedSlots is how many slots like those of the batch fit into Dials.StagedBytes with their small ranges, and
+// at least the batch. Members that went further would evict the slots that the next members need, and fetch a
+// slot for every chunk.
 func (b *batchSlots) stagedSlots(d *core.Dials) uint64 {
-	var bytes, small, all int64
+	var bytes int64
 	for i := range b.marker.Slots {
-		bytes += b.marker.Slots[i].Footer.Len + plan.StagedOverhead
+		window := b.marker.Slots[i].Footer
+		bytes += max(window.Off-plan.SmallRangeStart(d, b.footers.At(i).footer), 0) + window.Len + plan.StagedOverhead
 	}
-	for c := range b.chunks {
-		all += c.Len
-		if c.Len < plan.LargeChunk(d) {
-			small += c.Len
-		}
-	}
-	bytes += min(all, small*memoryWeight)
 	return max(b.marker.End()-b.marker.Slots[0].Slot, uint64(d.StagedBytes*int64(len(b.marker.Slots))/bytes))
 }
 
-func (b *batchSlots) hasLargeChunk(d *core.Dials) bool {
+// busyChunks is how many chunks of one batch make a stream busy. Its window may then have thousands, whose
+// plan takes megabytes.
+const busyChunks = 32
+
+// quietStreams returns the ids of those of the batch's streams that have only a few small chunks, ascending.
+func (b *batchSlots) quietStreams(d *core.Dials, all []streamRange) (ids []uint64) {
+	chunks := make([]int, len(all))
 	for c := range b.chunks {
+		i, _ := slices.BinarySearchFunc(all, streamRange{id: c.Stream}, byStream)
+		chunks[i]++
 		if c.Len >= plan.LargeChunk(d) {
-			return true
+			chunks[i] = busyChunks
 		}
 	}
-	return false
+	for i := range all {
+		if chunks[i] < busyChunks {
+			ids = append(ids, all[i].id)
+		}
+	}
+	return ids
 }
 
 // updatedMarker returns the marker with what the era has seen of its slots.

@@ -1,6 +1,8 @@
 package duty
 
 import (
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -18,11 +20,11 @@ type memberPlan struct {
 	looks    core.Group[streamLook]
 	members  []int // indexes of streams; immutable
 	rewrites core.Group[rewriteStream]
-	wide     bool // the members are small, and the metastore needs room or the batch is overdue
+	quiet    int // so many of the first members are quiet
+	finished int // 0, or quiet once those have ended
 }
 
-// wideAbreast times Dials.MemberWidth members of a wide plan run abreast: they mostly wait for
-// replies. Other plans leave the metastore's time to the appends.
+// wideAbreast times Dials.MemberWidth quiet members run at a time: they mostly wait for replies.
 const wideAbreast = 8
 
 // streamEnd is how the work on one stream has ended.
@@ -61,13 +63,23 @@ func (p *memberPlan) judge(t core.Turn, e *core.Env, era *SettleRewrite, missing
 	return true
 }
 
-// rewrite steps the members, and reports whether all have ended.
-func (p *memberPlan) rewrite(t core.Turn, e *core.Env, era *SettleRewrite, limits windowLimits, warm *warmSet) bool {
-	width := e.Dials.MemberWidth
-	if p.wide {
-		width *= wideAbreast
+// putQuietFirst moves the members with one of these ids before the others.
+func (p *memberPlan) putQuietFirst(ids []uint64) {
+	var quiet, busy []int
+	for _, i := range p.members {
+		if _, found := slices.BinarySearch(ids, p.streams[i].id); found {
+			quiet = append(quiet, i)
+		} else {
+			busy = append(busy, i)
+		}
 	}
-	return p.rewrites.Run(t, len(p.members), width, func(i int, m *rewriteStream, t core.Turn) bool {
+	p.members, p.quiet = append(quiet, busy...), len(quiet)
+}
+
+// rewrite steps the quiet members and then the others, and reports whether all have ended.
+func (p *memberPlan) rewrite(t core.Turn, e *core.Env, era *SettleRewrite, limits windowLimits, warm *warmSet) bool {
+	step := func(i int, m *rewriteStream, t core.Turn) bool {
+		i += p.finished
 		stream := p.streams[p.members[i]]
 		job := streamJob{
 			star: era.chain.Star, epoch: era.chain.Epoch, lease: era.lease, stopAfter: era.stopAfter(e), skipUntil: era.leaseEnding(e),
@@ -80,7 +92,15 @@ func (p *memberPlan) rewrite(t core.Turn, e *core.Env, era *SettleRewrite, limit
 			end.why = keys.Stream(stream.id) + ": " + m.why
 		}
 		return end.verdict != core.Working
-	})
+	}
+	width := e.Dials.MemberWidth
+	if p.finished < p.quiet {
+		if !p.rewrites.Run(t, p.quiet, wideAbreast*width, step) {
+			return false
+		}
+		p.finished, p.rewrites = p.quiet, core.Group[rewriteStream]{}
+	}
+	return p.rewrites.Run(t, len(p.members)-p.quiet, width, step)
 }
 
 // judgeRows is the most refs that a page has when a stream is judged: a batch leaves few.

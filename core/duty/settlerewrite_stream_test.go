@@ -11,7 +11,7 @@ import (
 
 // What an era stages: each slot that is read, once.
 //
-// Spec SR15: The slots that the streams need are prefetched while the copying runs
+// Spec SR15: The small chunks that the streams need are prefetched while the copying runs
 // Spec SR28.
 func TestSettleRewriteWarms(t *testing.T) {
 	l := rewriteWorld(t)
@@ -242,15 +242,33 @@ func TestSettleRewriteBelowTheWatermark(t *testing.T) {
 // Spec SR16: Streams are rewritten 8 at a time (`--auditor-member-parallel`), and more of them if the
 // metastore needs room
 func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
-	l := newLab(t)
-	l.Dials.MemberWidth = 5
-	l.mintChain("s", 1, core.Express)
-	var all []append1
-	for id := range uint64(21) {
-		l.create(id+1, 0)
-		all = append(all, append1{id + 1, 1})
+	const width, large = 2, 1 << 10 / recordSize
+	for name, c := range map[string]struct {
+		staged               int64
+		records, slots, want int
+	}{
+		"without a cache": {0, 1, 1, width},
+		"quiet streams":   {1 << 20, large - 1, 1, 8 * width},
+		"large chunks":    {1 << 20, large, 1, width},
+		"many chunks":     {1 << 20, 1, 32, width},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t)
+			l.Dials.MemberWidth, l.Dials.StagedBytes, l.Dials.SizeTrigger = width, c.staged, 32<<10
+			l.mintChain("s", 1, core.Express)
+			var all []append1
+			for id := range uint64(18) {
+				l.create(id+1, 0)
+				all = append(all, append1{id + 1, c.records})
+			}
+			all[0].count = large // It does not narrow the others.
+			l.addBatch("s", 1, false, slices.Repeat([][]append1{all}, c.slots)...)
+			wantMembersAtOnce(t, l, c.want)
+		})
 	}
-	l.addBatch("s", 1, false, all)
+}
+
+func wantMembersAtOnce(t *testing.T, l *lab, want int) {
 	l.ripe(core.Express)
 	most, p := 0, l.settleRewrite()
 	for !p.Done {
@@ -268,8 +286,8 @@ func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 		}
 		p.Answer(other)
 	}
-	if most != l.Dials.MemberWidth {
-		t.Errorf("%d members abreast, want %d", most, l.Dials.MemberWidth)
+	if most != want {
+		t.Errorf("%d members abreast, want %d", most, want)
 	}
 	l.settleDown()
 	l.settledCheck("end")

@@ -19,13 +19,13 @@ type warmSet struct {
 	sends   core.Group[core.Call]
 }
 
-// stagingSlot is a slot to stage, and its size.
+// stagingSlot is a slot to stage.
 type stagingSlot struct {
-	replica core.Obj
-	size    int64
+	replica         core.Obj
+	footerOff, size int64
 }
 
-// addSources adds the slots that the process will fetch whole for a new object. Chunks that follow each
+// addSources adds the slots whose small range the process will fetch for a new object. Chunks that follow each
 // other in a slot are read by their range if one is large, and copied inside the store if together they have
 // at least Dials.PartMin bytes. Staging their slot would fetch it for nothing.
 func (w *warmSet) addSources(e *core.Env, output *plan.Output) {
@@ -60,7 +60,7 @@ func (w *warmSet) add(e *core.Env, source *plan.Source, added []string) []string
 		return added
 	}
 	w.bytes += size
-	w.waiting = append(w.waiting, stagingSlot{replica, size})
+	w.waiting = append(w.waiting, stagingSlot{replica, source.Footer.Off, size})
 	return append(added, replica.Key)
 }
 
@@ -87,7 +87,8 @@ func (w *warmSet) Step(t core.Turn, e *core.Env) bool {
 			w.sending, w.waiting = w.waiting, nil
 		}
 		if !w.sends.Run(t, len(w.sending), e.Dials.MemberWidth, func(i int, c *core.Call, t core.Turn) bool {
-			_, answered := c.AwaitFunc(t, func() core.Op { return core.Stage(w.sending[i].replica, w.sending[i].size) })
+			slot := &w.sending[i]
+			_, answered := c.AwaitFunc(t, func() core.Op { return core.StageSlot(slot.replica, slot.footerOff, slot.size) })
 			return answered
 		}) {
 			return false

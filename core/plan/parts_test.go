@@ -188,7 +188,7 @@ func TestAssembleBorrows(t *testing.T) {
 // Spec R10: In a multipart upload the store itself copies runs of 5 MiB or more, except what fills up
 // the part before. The auditor reads them back
 // Spec R11: The auditor downloads and uploads chunks under 5 MiB; a settle rewrite downloads
-// through its cache
+// those under 256 KiB through its cache
 func TestAssembleRuns(t *testing.T) {
 	d := core.SpecDials()
 	body := []Stretch{rng("other", 0, 3, false)}

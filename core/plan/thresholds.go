@@ -27,8 +27,9 @@ func BetweenRounds(d *core.Dials) core.Ms { return scaled(d, 30*minute) }
 // also takes a round of rewrites.
 func mayPinFor(d *core.Dials) core.Ms { return scaled(d, 30*minute) }
 
-// IsOverdue reports whether a batch marker has been ripe for so long that its chain must catch up
-// before the next round: for half the time between two.
+// IsOverdue reports whether a batch marker has been ripe for half the time between two rounds.
+//
+// Deprecated: No duty asks, since quiet streams are always rewritten many at a time.
 func IsOverdue(d *core.Dials, b *format.BatchMarker, now core.Ms) bool {
 	return now-b.Ready >= BetweenRounds(d)/2
 }
@@ -50,6 +51,5 @@ func IdlePeriod(d *core.Dials) core.Ms { return d.RetentionWait(min(72*d.ReadGra
 func SmallChunk(d *core.Dials) int64 { return d.SizeTrigger / 32 }
 
 // LargeChunk is the length from which a rewrite reads a chunk by its range, together with the chunks that
-// touch it. For a shorter one it fetches the whole slot into the cache. The warm set, the host's reader and
-// its cache all use this threshold: a chunk that one calls small and another large costs a fetch of its slot.
+// touch it. Shorter ones share a fetch: see SmallRangeStart.
 func LargeChunk(d *core.Dials) int64 { return max(SmallChunk(d), 1<<10) }

@@ -21,6 +21,10 @@ func fill(v reflect.Value) {
 		for i := range v.NumField() {
 			fill(v.Field(i))
 		}
+		if v.Type() == reflect.TypeFor[core.Piece]() { // These hints are not stored.
+			v.FieldByName("FooterOff").SetZero()
+			v.FieldByName("FooterLen").SetZero()
+		}
 	case reflect.Array:
 		for i := range v.Len() {
 			fill(v.Index(i))

@@ -27,7 +27,6 @@ func (j *Judge) ReplyDelivered(e *sim.Effect, r *core.Reply) {
 		return
 	}
 	j.noteLost(e, r)
-	j.noteOverdue(e, r)
 	j.reads.replied(e, r)
 	j.outputs.replied(e, r, j.bodies.stood)
 	for _, o := range j.observers {

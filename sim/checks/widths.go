@@ -1,11 +1,9 @@
 package checks
 
 import (
-	"math"
 	"strings"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/sim"
@@ -15,45 +13,6 @@ import (
 type Budget struct {
 	most     int           // effects that one process may have in flight
 	branches []core.Branch // scratch: of the lanes that run abreast
-	crowded  bool          // a rewrite has found the metastore half full
-	eras     map[place]era // by the lane of the drain
-}
-
-// era is what a job of the settle rewrite has seen of its batch markers.
-type era struct {
-	ready   core.Ms // the earliest
-	overdue bool    // it was, as the job chose a width
-}
-
-// noteOverdue follows whether an era may run wide plans to catch up.
-func (b *Budget) noteOverdue(e *sim.Effect, r *core.Reply) {
-	if e.Path.Len() != 2 || e.Proc.Role(e.Path) != keys.Denorm.String() {
-		return
-	}
-	lane, markers := place{e.Proc, e.Path}, r.Rows
-	seen := b.eras[lane]
-	switch {
-	case e.Op.Key == core.SpaceQueue:
-		seen.overdue = e.Proc.Clock()-seen.ready >= 3*e.Proc.Sim.Dials.GateRetry
-	case !strings.HasPrefix(e.Op.Key, "due/denorm/"):
-		return
-	case e.Op.Kind == core.KGet: // A job begins.
-		seen, markers = era{ready: math.MaxInt64}, []core.Row{r.Row(e.Op.Key)}
-	}
-	for _, row := range markers {
-		if marker, err := format.DecodeBatchMarker(row.Val); err == nil {
-			seen.ready = min(seen.ready, marker.Ready)
-		}
-	}
-	if b.eras == nil {
-		b.eras = map[place]era{}
-	}
-	b.eras[lane] = seen
-}
-
-// mayBeWide reports whether the era to which an effect belongs may run eight times as many members.
-func (b *Budget) mayBeWide(e *sim.Effect) bool {
-	return b.crowded || b.eras[place{e.Proc, core.Path{}.Then(e.Path.Branch(0)).Then(e.Path.Branch(1))}].overdue
 }
 
 // Sent judges a process as it sends an effect: everything it has in flight, and each group of
@@ -70,9 +29,6 @@ func (b *Budget) Sent(s *sim.Sim, e *sim.Effect) {
 		s.BreakLaw(law.Budget, "%s has %d effects in flight, more than any of its widths allow (%d)", p.Name, len(p.InFlight()), b.most)
 	}
 	root := p.Role(e.Path)
-	if root == keys.Denorm.String() && e.Op.Key == core.SpaceQueue && s.Space().Reaches(core.RewriteSooner) {
-		b.crowded = true
-	}
 	if pause := e.Op.Until - e.SentByClock; e.Op.Kind == core.KWait && root == "star" && e.Path.Branch(0) == starAbsorb && pause > s.Dials.AbsorbEvery {
 		s.BreakLaw(law.Budget, "%s pauses an absorb for %d ms, and appends may wait for it: AbsorbEvery is %d ms", p.Name, pause, s.Dials.AbsorbEvery)
 	}
@@ -81,7 +37,7 @@ func (b *Budget) Sent(s *sim.Sim, e *sim.Effect) {
 		if g.width == 0 {
 			continue
 		}
-		if g.dial == "MemberWidth" && b.mayBeWide(e) {
+		if g.dial == "MemberWidth" && s.Dials.StagedBytes > 0 { // Its members may be quiet.
 			g.width *= 8
 		}
 		s.Count.LawChecks[law.Budget]++

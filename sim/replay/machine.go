@@ -40,7 +40,20 @@ func (c *rootMachine) step(t *transcript.Turn) (panicText string, done bool) {
 	if !t.First {
 		turn = c.exchange.Deliver(t.At, t.Reply)
 	}
-	return "", c.machine.Step(turn)
+	done = c.machine.Step(turn)
+	dropHints(c.exchange.Effects)
+	return "", done
+}
+
+// dropHints removes from effects what a transcript omits.
+func dropHints(effects []core.Effect) {
+	for i := range effects {
+		body := slices.Clone(effects[i].Op.Body)
+		for k := range body {
+			body[k].FooterOff, body[k].FooterLen = 0, 0
+		}
+		effects[i].Op.Body = body
+	}
 }
 
 // difference says how the turn differs from the recorded one, or returns "".

@@ -28,7 +28,7 @@ type Counts struct {
 	Rewritten int64
 	// Bytes of objects.
 	SlotsWritten int64
-	SlotsFetched int64 // whole, into the fetch cache, or by the range of large chunks
+	SlotsFetched int64 // small ranges, and runs of other chunks
 	OtherFetched int64 // footers, tail objects, and outputs that are read back
 
 	// The peaks in each quarter of the time.
@@ -46,7 +46,7 @@ type meter struct {
 	rewritesAt map[core.Ms]int64 // by second
 
 	// The fetch cache, in which a new slot replaces the oldest.
-	cached      map[string]bool
+	cached      map[string]int64 // where the small range begins
 	cacheOrder  []*world.Object
 	cachedBytes int64
 }
@@ -54,7 +54,7 @@ type meter struct {
 func newMeter(load *Load) *meter {
 	return &meter{
 		Counts: Counts{Etcd: map[string]int64{}}, load: load,
-		deletedAt: map[uint64]core.Ms{}, rewritesAt: map[core.Ms]int64{}, cached: map[string]bool{},
+		deletedAt: map[uint64]core.Ms{}, rewritesAt: map[core.Ms]int64{}, cached: map[string]int64{},
 	}
 }
 
@@ -80,8 +80,8 @@ func (m *meter) EffectSent(s *sim.Sim, e *sim.Effect) {
 	}
 }
 
-// readSources reads a body as the host does. Pieces that touch are one request, but a slot is fetched
-// whole if they are all small.
+// readSources reads a body as the host does. Pieces that touch are one request, but small ones
+// share the fetch of their slot's small range.
 func (m *meter) readSources(s *sim.Sim, body []core.Piece) {
 	for len(body) > 0 {
 		first, n := &body[0], 1
@@ -91,31 +91,32 @@ func (m *meter) readSources(s *sim.Sim, body []core.Piece) {
 		}
 		body = body[n:]
 		switch {
-		case first.Kind != core.Range || m.cached[first.From.Key]:
+		case first.Kind != core.Range:
 		case !isSlot(first.From.Key):
 			m.Gets, m.OtherFetched = m.Gets+1, m.OtherFetched+bytes
-		case longest >= plan.LargeChunk(&s.Dials):
+		case longest >= plan.LargeChunk(&s.Dials) || first.Off < m.stage(s, first.From.Key):
 			m.Gets, m.SlotsFetched = m.Gets+1, m.SlotsFetched+bytes
-		default:
-			m.stage(s, first.From.Key)
 		}
 	}
 }
 
-func (m *meter) stage(s *sim.Sim, key string) {
-	if m.cached[key] {
-		return
+// stage fetches a slot's small range unless the cache has it, and returns where the range begins.
+func (m *meter) stage(s *sim.Sim, key string) int64 {
+	if start, ok := m.cached[key]; ok {
+		return start
 	}
 	slot := home(s).Lookup(key)
+	start := plan.SmallRangeStart(&s.Dials, footerOf(s, slot))
 	m.Gets++
-	m.SlotsFetched += slot.Size()
-	m.cached[key], m.cacheOrder = true, append(m.cacheOrder, slot)
-	m.cachedBytes += slot.Size()
+	m.SlotsFetched += slot.Size() - start
+	m.cached[key], m.cacheOrder = start, append(m.cacheOrder, slot)
+	m.cachedBytes += slot.Size() - start
 	for m.cachedBytes > m.load.Cache {
 		oldest := m.cacheOrder[0]
+		m.cachedBytes, m.cacheOrder = m.cachedBytes-oldest.Size()+m.cached[oldest.Key], m.cacheOrder[1:]
 		delete(m.cached, oldest.Key)
-		m.cachedBytes, m.cacheOrder = m.cachedBytes-oldest.Size(), m.cacheOrder[1:]
 	}
+	return start
 }
 
 func (m *meter) WorldChanged(s *sim.Sim, _ *core.Op, changes []world.Change) {

@@ -109,13 +109,11 @@ func TestManyDevices(t *testing.T) {
 }
 
 // Eight abreast rewrite 160 streams a second.
-func TestRewritesAreWiderOnlyIfEtcdNeedsRoom(t *testing.T) {
+func TestQuietStreamsAreRewrittenManyAtATime(t *testing.T) {
 	tier.Long(t)
-	for quota, wide := range map[int64]bool{2 << 20: false, 1 << 19: true} {
-		counts, err := Run(Load{Tick: minute, For: 12 * minute, RecordBytes: 100, Streams: 400, Quota: quota, Shards: 1})
-		if err != nil || counts.Rewrites == 0 || counts.RewritesASecond > 190 != wide {
-			t.Errorf("quota %d: %+v, %v", quota, counts, err)
-		}
+	counts, err := Run(Load{Tick: minute, For: 12 * minute, RecordBytes: 100, Streams: 400, Quota: 2 << 20, Shards: 1})
+	if err != nil || counts.RewritesASecond <= 190 {
+		t.Errorf("%+v, %v", counts, err)
 	}
 }
 

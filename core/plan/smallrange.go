@@ -1,0 +1,20 @@
+package plan
+
+import (
+	"nova/core"
+	"nova/core/format"
+)
+
+// SmallRangeStart returns where a slot's small range begins: at the end of its last large chunk, or at 0. The
+// range ends with the footer. An auditor fetches it once for all streams, and keeps nothing else of the slot.
+//
+// A star writes the streams with a large chunk first. Up to release 0.10 it did not, and each small chunk
+// before the range costs a request.
+func SmallRangeStart(d *core.Dials, footer format.Footer) int64 {
+	for i := footer.Len() - 1; i >= 0; i-- {
+		if c := footer.Chunk(i); c.Len >= LargeChunk(d) {
+			return c.Off + c.Len
+		}
+	}
+	return 0
+}
