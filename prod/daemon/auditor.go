@@ -111,6 +111,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	if staging != nil {
 		a.host.env.Dials.StagedBytes = shipped.StagedBytes(cfg.Cache, cfg.StagingBytes)
 	}
+	a.host.env.Dials.MemberWidth = membersWithin(&c.Dials, cfg.BytesPerSecond)
 	c.auditing.begin(a.diary)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel
@@ -146,6 +147,16 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		})
 	}()
 	return a, nil
+}
+
+// membersWithin returns how many streams of a chain are rewritten at a time under a byte budget. They share it,
+// and an output that is unfinished after the orphan grace is lost. A chain plans with a quarter of that time.
+func membersWithin(d *core.Dials, bytesPerSecond float64) int {
+	if bytesPerSecond <= 0 {
+		return d.MemberWidth
+	}
+	outputs := bytesPerSecond * float64(d.OrphanGrace/4) / 1000 / float64(d.OutputCap)
+	return max(1, int(min(outputs, float64(d.MemberWidth))))
 }
 
 // newStaging returns nil if the auditor has no staging file. It works without one, at a higher cost.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"nova/core"
-	"nova/core/plan"
 )
 
 const (
@@ -37,15 +36,6 @@ func (a *bodyReader) runFrom(piece int) pieceRun {
 	return run
 }
 
-// usesCache reports whether the first piece of a run is read from one of its places by way of the cache.
-// A settled object has one reader, and would only push slots out of the cache. Cached bytes must have a
-// checksum: otherwise damage would stay in the cache, and spoil every try.
-func (a *bodyReader) usesCache(run pieceRun, o core.Obj) bool {
-	options := &a.driver.options
-	small := run.longest < plan.LargeChunk(&options.Dials) && !isSettled(o)
-	return !a.pieces[run.first].NoCRC && options.Cache.mayFit(o) && (small || options.Cache.hasWhole(o))
-}
-
 // aheadRead is a ranged read whose request is sent before the body has reached its run. The answer waits in
 // its connection, so the bytes need no further copy. The cache gives up as much memory meanwhile.
 type aheadRead struct {
@@ -58,21 +48,22 @@ type aheadRead struct {
 // readAhead sends the requests of the next ranged reads, from a piece on. Without room in the cache it sends
 // none, and each is sent when the body reaches it.
 func (a *bodyReader) readAhead(from int) {
-	options := &a.driver.options
+	cache := a.driver.options.Cache
 	a.nextAhead = max(a.nextAhead, from)
-	for len(a.ahead) < runsAhead && a.nextAhead < len(a.pieces) && a.ctx.Err() == nil {
+	for cache != nil && len(a.ahead) < runsAhead && a.nextAhead < len(a.pieces) && a.ctx.Err() == nil {
 		p := &a.pieces[a.nextAhead]
 		if p.Kind != core.Range || p.Len == 0 {
 			a.nextAhead++
 			continue
 		}
 		run, places := a.runFrom(a.nextAhead), a.undamagedPlaces(a.nextAhead)
-		if len(places) > 0 && !slices.ContainsFunc(places, func(o core.Obj) bool { return a.usesCache(run, o) }) {
+		if len(places) > 0 && !cache.holds(p) {
 			n := min(run.bytes, connectionBuffer)
-			if !options.Cache.reserveAhead(n) {
+			if !cache.aheadShare.TryAcquire(n) {
 				return
 			}
-			r := aheadRead{run, n, a.driver.readReplicas(a.ctx, places, p.Off, run.bytes), make(chan error, 1)}
+			cache.reserve(n)
+			r := aheadRead{run, n, a.readRun(run, places), make(chan error, 1)}
 			go func() { r.opened <- r.reader.openAnyReplica() }()
 			a.ahead = append(a.ahead, r)
 		}
@@ -82,9 +73,9 @@ func (a *bodyReader) readAhead(from int) {
 
 // takeAhead waits for the answer to the first read that was sent ahead. The caller closes its reader.
 func (a *bodyReader) takeAhead() (aheadRead, error) {
-	r := a.ahead[0]
+	r, cache := a.ahead[0], a.driver.options.Cache
 	a.ahead = a.ahead[1:]
-	defer a.driver.options.Cache.releaseAhead(r.reserved)
+	defer cache.release(cache.aheadShare, r.reserved, smallRange{})
 	return r, <-r.opened
 }
 
@@ -92,6 +83,9 @@ func (a *bodyReader) takeAhead() (aheadRead, error) {
 // runsAhead of them: with a pause for each, a long upload would run out of time.
 func (a *bodyReader) beginDirectRead(run pieceRun, r *replicaReader) {
 	a.directRead, a.directEnd, a.reader = r, run.end, r
+	if a.body.buffered { // No request waits for it, so each read has its own time.
+		a.deadline.Reset(a.driver.fetchTimeout(run.bytes))
+	}
 	a.directReads++
 	if a.directReads%runsAhead == 0 {
 		a.driver.pause(a.ctx)
@@ -99,23 +93,9 @@ func (a *bodyReader) beginDirectRead(run pieceRun, r *replicaReader) {
 	a.readAhead(run.end)
 }
 
-// reserveAhead takes memory for a read that is sent ahead, or reports false. All of them together get a
-// quarter of the cache.
-func (c *Cache) reserveAhead(n int64) bool {
-	if c == nil {
-		return false
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.aheadBytes+n > c.maxBytes/4 || !c.makeRoomFor(n) {
-		return false
-	}
-	c.aheadBytes, c.usedBytes = c.aheadBytes+n, c.usedBytes+n
-	return true
-}
-
-func (c *Cache) releaseAhead(n int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.aheadBytes, c.usedBytes = c.aheadBytes-n, c.usedBytes-n
+// readRun returns the reader of a run. If the body has not paid for so many bytes, because the cache has lost
+// some or the body is read again, later fetches wait for them.
+func (a *bodyReader) readRun(run pieceRun, places []core.Obj) *replicaReader {
+	a.driver.options.Bytes.takeAtOnce(min(run.bytes, -a.body.credit.Add(-run.bytes)))
+	return a.driver.readReplicas(a.ctx, places, a.pieces[run.first].Off, run.bytes)
 }

@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -177,77 +178,28 @@ func TestCacheSavesReads(t *testing.T) { synctest.Test(t, testCacheSavesReads) }
 
 func testCacheSavesReads(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.Cache = NewCache(400_000) })
-	src := random(100_000)
-	f.a.objects["source"] = []byte(src)
-	var body []core.Piece
-	for i := 0; i < 90_000; i += 1000 {
-		body = append(body, piece(objA, src, i, 100))
-	}
+	chunks := f.a.addSlots(0, 1, 100, 90_000, 100)
+	body := slices.Concat(chunks[0], chunks[2])
 	for _, k := range []string{"o1", "o2", "o3"} {
 		f.do(t, core.Create(core.Obj{Store: "a", Key: k}, body, soonEnough()), core.OK)
 	}
-	if n := f.a.opened("source"); n != 1 {
+	if n := f.a.opened(slotObj(0).Key); n != 1 {
 		t.Errorf("%d reads", n)
 	}
-	// An object that does not fit is read directly, and is not tried for the cache again.
-	f.a.objects["large"] = []byte(random(100_001))
-	large := string(f.a.objects["large"])
+	// A slot that does not fit is read directly.
+	large := f.a.addSlots(1, 2, 10, 100_000)[0]
 	for range 3 {
-		f.do(t, core.UploadPart(core.Obj{Store: "b", Key: random(8)}, "u", 1, []core.Piece{piece(core.Obj{Store: "a", Key: "large"}, large, 5, 10)}, soonEnough()), core.OK)
+		f.do(t, core.UploadPart(core.Obj{Store: "b", Key: random(8)}, "u", 1, large, soonEnough()), core.OK)
 	}
-	if n := f.a.opened("large"); n != 4 {
+	if n := f.a.opened(slotObj(1).Key); n != 3 {
 		t.Errorf("%d reads of what does not fit", n)
 	}
 	// Wrong bytes in the cache are read from the store again.
-	b, _ := f.options.Cache.lookUp(objA)
+	b, _ := f.options.Cache.read(slotObj(0), 0, 100)
 	b[7] ^= 1
 	f.do(t, core.Create(core.Obj{Store: "a", Key: "o4"}, body, soonEnough()), core.OK)
 	if string(f.a.objects["o4"]) != string(f.a.objects["o1"]) {
 		t.Error("damage was published")
-	}
-}
-
-func TestCacheBoundsAndSharing(t *testing.T) { synctest.Test(t, testCacheBoundsAndSharing) }
-
-func testCacheBoundsAndSharing(t *testing.T) {
-	f := newFixture(t, func(o *Options) { o.Cache = NewCache(100_000) })
-	var bodies [][]core.Piece
-	for i := range 20 {
-		k := string(rune('A' + i))
-		f.a.objects[k] = []byte(random(20_000))
-		bodies = append(bodies, []core.Piece{piece(core.Obj{Store: "a", Key: k}, string(f.a.objects[k]), 1, 10)})
-	}
-	f.do(t, core.Stage(core.Obj{Store: "a", Key: "A"}, 20_000), core.OK)
-	m := newFan(200, func(i int) core.Op {
-		return core.UploadPart(core.Obj{Store: "b", Key: random(8)}, "u", 1, bodies[i%20], soonEnough())
-	})
-	if err := f.Run(t.Context(), m); err != nil {
-		t.Fatal(err)
-	}
-	for i, r := range m.replies {
-		if r.Outcome != core.OK {
-			t.Fatalf("part %d: %s", i, r.Outcome)
-		}
-	}
-	if used := f.options.Cache.Used(); used > 100_000 || used == 0 {
-		t.Errorf("%d bytes are held", used)
-	}
-	// Many ask at once, and the object is read once.
-	g := newFixture(t, func(o *Options) { o.Cache = NewCache(1 << 20) })
-	g.a.objects["A"] = f.a.objects["A"]
-	g.a.before = func(op core.Op) (core.Outcome, error) {
-		if op.Kind == core.KFetch {
-			time.Sleep(5 * time.Millisecond)
-		}
-		return core.OK, nil
-	}
-	if err := g.Run(t.Context(), newFan(30, func(i int) core.Op {
-		return core.UploadPart(core.Obj{Store: "b", Key: random(8)}, "u", 1, bodies[0], soonEnough())
-	})); err != nil {
-		t.Fatal(err)
-	}
-	if n := g.a.opened("A"); n != 1 {
-		t.Errorf("%d reads", n)
 	}
 }
 
@@ -299,7 +251,7 @@ func budgetSettles(t *testing.T) {
 	}
 }
 
-// Spec R13: Only bytes that the auditor itself transfers count against its byte budget
+// Spec R13: The bytes that the auditor fetches count against its byte budget, and copies inside the store do not
 // Spec L7.
 func TestByteBudget(t *testing.T) { synctest.Test(t, testByteBudget) }
 

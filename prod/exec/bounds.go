@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"nova/core"
@@ -45,16 +46,17 @@ type boundedStore struct {
 	readHedger, listHedger, writeHedger hedger
 	uplink                              uplink
 	logWrites                           logWrites
+	outages                             atomic.Int64 // fetches for the cache that have given up
 
-	reads, writes, rewrites, copies, multiDeletes, fetches gate
-	sinkFetches                                            *budget.Pool // see connect
+	reads, writes, rewrites, copies, multiDeletes, fetches, longBuffer gate
+	sinkFetches                                                        *budget.Pool // see connect
 }
 
 func (d *Driver) newBoundedStore(name core.Store, s ObjectStore) *boundedStore {
 	w := d.options.Widths
 	b := &boundedStore{ObjectStore: s, requests: d.options.Requests[name], backoff: d.options.Backoff,
 		reads: make(gate, w.Reads), writes: make(gate, w.Writes), rewrites: make(gate, w.Rewrites),
-		copies: make(gate, w.Copies), multiDeletes: make(gate, w.Deletes), fetches: make(gate, w.Fetches)}
+		copies: make(gate, w.Copies), multiDeletes: make(gate, w.Deletes), fetches: make(gate, w.Fetches), longBuffer: make(gate, 1)}
 	b.readHedger.off, b.listHedger.off, b.writeHedger.off = d.options.Unhedged, d.options.Unhedged, d.options.Unhedged
 	b.sinkFetches = newConnections(w.Fetches, d.options.FetchWaits)
 	b.deletes = &deleteBatcher{driver: d, name: name, store: b, keys: NewBudget(d.options.DeletesPerSecond, 1)}

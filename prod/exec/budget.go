@@ -49,10 +49,7 @@ func NewBudget(perSecond float64, burst int) *Budget {
 // debt, which the next caller waits out: so a caller whose ctx ends before its turn has
 // taken nothing. Wait fails only if ctx ends, or would end before.
 func (b *Budget) Wait(ctx context.Context, n int64) error {
-	if b == nil {
-		return ctx.Err()
-	}
-	if b.limiter.Limit() == rate.Inf {
+	if b == nil || n == 0 || b.limiter.Limit() == rate.Inf {
 		return ctx.Err()
 	}
 	if err := b.waiter.enter(ctx); err != nil {
@@ -78,7 +75,7 @@ func (b *Budget) Wait(ctx context.Context, n int64) error {
 // takeAtOnce takes n from the budget at once, whatever the budget holds.
 func (b *Budget) takeAtOnce(n int64) {
 	now := time.Now()
-	for n > 0 {
+	for b != nil && n > 0 {
 		k := min(n, int64(b.limiter.Burst()))
 		b.limiter.ReserveN(now, int(k))
 		n -= k

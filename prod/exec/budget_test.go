@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/format"
 )
 
 // A store asked for fewer requests, a while ago. Since then it has answered each, and
@@ -44,7 +45,7 @@ func newCountedBudget() (b *Budget, taken func() int64) {
 	}
 }
 
-// The byte budget is charged for the bytes that pass through the process, and so not for
+// The byte budget is charged for the bytes that the process fetches, and so not for
 // a copy inside the store. The request budget is charged for every write, and for a read
 // of a source only if it goes to the store.
 //
@@ -57,8 +58,8 @@ func testWhatBudgetsAreChargedFor(t *testing.T) {
 	f := newFixture(t, func(o *Options) {
 		o.Requests, o.Bytes, o.Cache = map[core.Store]*Budget{"a": requests, "b": requests}, bytes, NewCache(400_000)
 	})
-	src := random(100_000)
-	f.a.objects["source"], f.a.objects["large"] = []byte(src), []byte(random(300_000))
+	small, mixed := f.a.addSlots(0, 1, 900, 89_100), f.a.addSlots(1, 2, 300_000, 100, 50)
+	f.a.objects["large"] = []byte(random(300_000))
 	large := core.Obj{Store: "a", Key: "large"}
 	at := func(key string) core.Obj { return core.Obj{Store: "a", Key: key} }
 	for _, x := range []struct {
@@ -67,10 +68,10 @@ func testWhatBudgetsAreChargedFor(t *testing.T) {
 		requests, bytes int64
 	}{
 		{"a literal", core.Create(at("o1"), core.LiteralBody("0123456789"), soonEnough()), 1, 0},
-		{"small pieces, whose source comes into the cache", core.Create(at("o2"), []core.Piece{piece(objA, src, 0, 100), piece(objA, src, 5000, 100), piece(objA, src, 9000, 50)}, soonEnough()), 2, 250},
-		{"small pieces of a source that is there", core.Create(at("o3"), []core.Piece{piece(objA, src, 7, 100), piece(objA, src, 500, 100)}, soonEnough()), 1, 200},
-		{"a source that does not fit into the cache", core.UploadPart(at("o4"), "u", 1, []core.Piece{piece(large, string(f.a.objects["large"]), 0, 1000)}, soonEnough()), 3, 1000},
-		{"the same source again, which is now known not to fit", core.UploadPart(at("o4b"), "u", 2, []core.Piece{piece(large, string(f.a.objects["large"]), 5, 1000)}, soonEnough()), 2, 1000},
+		{"a small chunk, whose slot comes into the cache", core.Create(at("o2"), small[0], soonEnough()), 2, 90_000 + format.FooterSize(2)},
+		{"another chunk of that slot", core.Create(at("o3"), small[1], soonEnough()), 1, 0},
+		{"a small chunk behind a large one", core.UploadPart(at("o4"), "u", 1, mixed[1], soonEnough()), 3, 150 + format.FooterSize(3)},
+		{"that large chunk", core.UploadPart(at("o4b"), "u", 2, mixed[0], soonEnough()), 2, 300_000},
 		{"a part that the store copies", core.CopyPart(at("o5"), "u", 1, piece(large, string(f.a.objects["large"]), 0, 200_000), soonEnough()), 1, 0},
 		{"a copy that the store cannot do", core.CopyPart(core.Obj{Store: "b", Key: "o6"}, "u", 1, piece(large, string(f.a.objects["large"]), 0, 200_000), soonEnough()), 2, 200_000},
 		{"the start of an upload", core.CreateUpload(at("o7"), soonEnough()), 1, 0},
@@ -83,7 +84,7 @@ func testWhatBudgetsAreChargedFor(t *testing.T) {
 		{"a listing of uploads", core.ListUploads(large), 1, 0},
 		{"a chunk that is checked", core.Check(large, 0, 700, checksum(f.a.objects["large"][:700])), 1, 700},
 		{"a chunk from the store", core.Fetch(large, 0, 800, checksum(f.a.objects["large"][:800]), 1), 1, 800},
-		{"a chunk from the cache", core.Fetch(objA, 0, 900, checksum([]byte(src[:900])), 2), 0, 0},
+		{"a chunk from the cache", core.Fetch(slotObj(0), 0, 900, small[0][0].CRC, 2), 0, 0},
 	} {
 		f.a.copyless, f.b.copyless = false, true
 		f.do(t, x.op, core.OK)

@@ -2,211 +2,119 @@ package exec
 
 import (
 	"container/list"
-	"context"
+	"slices"
 	"sync"
-	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"nova/core"
 	"nova/core/plan"
-	"nova/internal/sizes"
 )
 
-// Cache holds whole objects, so that their small pieces need no request each: a slot
-// has a chunk for every member of an era. The cache is bounded by bytes and evicts the
-// least recently read object. When many ask for the same object, it is fetched once.
-// An object never changes under its key, so the cache never has to ask again; whoever
-// uses the bytes checks their checksum.
+// Cache holds the small ranges of slots (plan.SmallRangeStart), so that small chunks need no request each:
+// a slot has one for every member of an era. It never keeps a large chunk, which has only one reader. It evicts
+// the range that was read least recently. An object never changes under its key, so the cache never has to ask
+// again; whoever uses the bytes checks their checksum.
+//
+// Fetches in flight reserve at most a quarter of its bytes, and reads that are sent ahead another. So half
+// always remains for what has been fetched.
 type Cache struct {
-	maxBytes, maxObject int64 // bytes of all objects together, and of a single one
+	maxBytes   int64
+	fetchShare *semaphore.Weighted
+	aheadShare *semaphore.Weighted
 
-	mu         sync.Mutex
-	fetchEnded sync.Cond // with mu
-	usedBytes  int64
-	aheadBytes int64 // of usedBytes: see reserveAhead
-	largeChunk int64 // plan.LargeChunk of the drivers
-	objects    map[core.Obj]*cachedObject
-	recency    *list.List // of *cachedObject with bytes, the least recently read first
-	large      *list.List // the same of large objects: see makeRoom
-	largeBytes int64
-	smallBytes int64                 // of recency
-	tooLarge   map[core.Obj]struct{} // objects that do not fit
+	mu             sync.Mutex
+	held, reserved int64 // bytes
+	ranges         map[core.Obj]*list.Element
+	recency        list.List // of smallRange, the least recently read first
+	fetches        map[core.Obj]*rangeFetch
 
 	footers footerCache
 	staging *Staging
 }
 
-// cachedObject is an object in the cache. While it is fetched, ready is open and
-// element is nil.
-type cachedObject struct {
-	key     core.Obj
-	ready   chan struct{}
-	bytes   []byte
-	ok      bool
-	element *list.Element
-	size    int64 // what it counts for in usedBytes
-	readAt  time.Time
-	kept    []keptRange // of a shrunk object, ascending; bytes is nil then
+// smallRange is the bytes of a slot from an offset to the end of its footer.
+type smallRange struct {
+	slot  core.Obj
+	start int64
+	bytes []byte
 }
 
-const objectOverhead = plan.StagedOverhead
+func (r smallRange) size() int64 { return int64(len(r.bytes)) + plan.StagedOverhead }
 
-// maxTooLarge bounds how many objects Cache.tooLarge remembers.
-const maxTooLarge = 4096
-
-// NewCache makes a cache of at most max bytes. An object of more than max/4 or more than
-// 64 MiB does not fit. Footers have room of their own, of max/16 bytes.
+// NewCache makes a cache of at most max bytes. A range of more than max/4 does not fit. Footers have room of
+// their own, of max/16 bytes.
 func NewCache(max int64) *Cache {
-	c := &Cache{maxBytes: max, maxObject: min(max/4, 64<<20), objects: map[core.Obj]*cachedObject{}, recency: list.New(), large: list.New(), tooLarge: map[core.Obj]struct{}{},
-		largeChunk: largeBytes, footers: footerCache{maxBytes: max / 16, footers: map[core.Obj]*list.Element{}, recency: list.New()}}
-	c.fetchEnded.L = &c.mu
-	return c
+	return &Cache{
+		maxBytes: max, fetchShare: semaphore.NewWeighted(max / 4), aheadShare: semaphore.NewWeighted(max / 4),
+		ranges: map[core.Obj]*list.Element{}, fetches: map[core.Obj]*rangeFetch{},
+		footers: footerCache{maxBytes: max / 16, footers: map[core.Obj]*list.Element{}, recency: list.New(), bulk: map[string]bool{}},
+	}
 }
 
-// StageIn has the cache put the slots that it evicts into a file. It must be called before any use.
+// StageIn has the cache put the ranges that it evicts into a file. It must be called before any use.
 func (c *Cache) StageIn(s *Staging) { c.staging = s }
 
-// lookUp returns the bytes of an object if the cache holds all of them.
-func (c *Cache) lookUp(o core.Obj) ([]byte, bool) {
-	if e := c.touch(o); e != nil {
-		return e.bytes, e.ok
-	}
-	return nil, false
-}
-
-// useDials has the cache tell small chunks from large ones as its driver does.
-func (c *Cache) useDials(d *core.Dials) {
-	if c != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.largeChunk = plan.LargeChunk(d)
-	}
-}
-
-// hasWhole reports whether all bytes of an object are in memory, in the staging file, or being fetched.
-func (c *Cache) hasWhole(o core.Obj) bool {
+// inMemory returns bytes of a slot, and marks its range as read.
+func (c *Cache) inMemory(o core.Obj, off, n int64) ([]byte, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := c.objects[o]; e != nil {
-		return e.kept == nil
-	}
-	return c.staging.holds(o)
-}
-
-// touch returns an object that has been fetched, and marks it as read; or nil.
-func (c *Cache) touch(o core.Obj) *cachedObject {
-	if c == nil {
-		return nil
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e := c.objects[o]
-	if e == nil || e.element == nil {
-		return nil
-	}
-	e.readAt = time.Now()
-	c.listOf(e).MoveToBack(e.element)
-	return e
-}
-
-func (c *Cache) listOf(e *cachedObject) *list.List {
-	if isLarge(int64(len(e.bytes))) {
-		return c.large
-	}
-	return c.recency
-}
-
-// mayFit is false for an object that was found to be too large.
-func (c *Cache) mayFit(o core.Obj) bool {
-	if c == nil {
-		return false
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	_, big := c.tooLarge[o]
-	return !big
-}
-
-// loadObject returns the bytes of an object. The first caller makes start run fetch in the
-// background, where fetch may outlive its caller; all later callers wait for the same
-// fetch. fetch must reserve room before it reads. load returns false if the object
-// cannot be fetched or does not fit: a direct read will tell why. It also does if the staging
-// file has the object by now.
-func (c *Cache) loadObject(ctx context.Context, o core.Obj, start func(func()), fetch func(reserve func(n int64) bool) ([]byte, bool)) ([]byte, bool) {
-	c.mu.Lock()
-	e := c.objects[o]
-	if e == nil && c.staging.holds(o) {
-		c.mu.Unlock()
-		return nil, false
-	}
+	e := c.ranges[o]
 	if e == nil {
-		e = &cachedObject{key: o, ready: make(chan struct{})}
-		c.objects[o] = e
-		start(func() { c.fetchObject(e, fetch) })
-	}
-	c.mu.Unlock()
-	select {
-	case <-e.ready:
-		return e.bytes, e.ok
-	case <-ctx.Done():
 		return nil, false
 	}
+	c.recency.MoveToBack(e)
+	r := e.Value.(smallRange)
+	if off < r.start || off+n > r.start+int64(len(r.bytes)) {
+		return nil, false
+	}
+	return r.bytes[off-r.start:][:n], true
 }
 
-// fetchObject fetches an object and wakes all who wait for it.
-func (c *Cache) fetchObject(e *cachedObject, fetch func(reserve func(n int64) bool) ([]byte, bool)) {
-	var reserved int64
-	b, ok := fetch(func(n int64) bool {
-		if c.reserve(e.key, n) {
-			reserved = n + objectOverhead
-			return true
-		}
-		return false
-	})
+// read returns bytes of a slot, from memory or from the staging file.
+func (c *Cache) read(o core.Obj, off, n int64) ([]byte, bool) {
+	if c == nil {
+		return nil, false
+	}
+	if b, ok := c.inMemory(o, off, n); ok {
+		return b, true
+	}
+	return c.staging.read(o, off, n)
+}
+
+// holds reports whether a Range piece can be read from the cache. It must have a checksum: otherwise damage
+// would stay in the cache, and spoil every try.
+func (c *Cache) holds(p *core.Piece) bool {
+	at := func(o core.Obj) bool {
+		_, ok := c.inMemory(o, p.Off, p.Len)
+		return ok || c.staging.holds(o, p.Off, p.Len)
+	}
+	return c != nil && !p.NoCRC && (at(p.From) || slices.ContainsFunc(p.Also, at))
+}
+
+// reserve makes room for n bytes, which the caller has acquired from one of the shares.
+func (c *Cache) reserve(n int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ok {
-		e.bytes, e.ok, e.size, e.readAt = b, true, reserved, time.Now()
-		if e.element = c.listOf(e).PushBack(e); c.listOf(e) == c.large {
-			c.largeBytes += e.size
-		} else {
-			c.smallBytes += e.size
-		}
-	} else {
-		c.usedBytes -= reserved
-		delete(c.objects, e.key)
+	c.reserved += n
+	// Ranges are read from the file nearly as fast, and the heap stays small.
+	for c.held+c.reserved > c.maxBytes || (c.staging != nil && c.held > c.maxBytes/4) {
+		c.staging.add(c.evict(c.recency.Front()))
 	}
-	close(e.ready)
-	c.fetchEnded.Broadcast()
 }
 
-// reserve makes room for the n bytes of an object, or reports false. If other fetches have all the room, it
-// waits for them, which their timeouts bound: a refusal would waste the request, whose answer has begun.
-func (c *Cache) reserve(o core.Obj, n int64) bool {
+// release ends a reservation. A range with bytes takes its place.
+func (c *Cache) release(share *semaphore.Weighted, n int64, fetched smallRange) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n > c.maxObject {
-		if len(c.tooLarge) >= sizes.Limit(maxTooLarge, 2) {
-			clear(c.tooLarge)
-		}
-		c.tooLarge[o] = struct{}{}
-		return false
+	if fetched.bytes != nil {
+		c.ranges[fetched.slot], c.held = c.recency.PushBack(fetched), c.held+fetched.size()
 	}
-	n += objectOverhead
-	for !c.makeRoomFor(n) {
-		if c.usedBytes == c.aheadBytes { // No fetch has any.
-			return false
-		}
-		c.fetchEnded.Wait()
-	}
-	// Small slots are read from the file nearly as fast, and the heap stays small.
-	for c.staging != nil && c.smallBytes > c.maxBytes/4 {
-		c.evictSmall()
-	}
-	c.usedBytes += n
-	return true
+	c.reserved -= n
+	share.Release(n)
 }
 
-// forget drops an object and its footer: the object was deleted, or its bytes are wrong.
+// forget drops what the cache has of an object: the object was deleted, or its bytes are wrong.
 func (c *Cache) forget(o core.Obj) {
 	if c == nil {
 		return
@@ -215,25 +123,22 @@ func (c *Cache) forget(o core.Obj) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.staging.forget(o)
-	if e := c.objects[o]; e != nil && e.element != nil {
-		c.evictObject(e)
+	if e := c.ranges[o]; e != nil {
+		c.evict(e)
 	}
 }
 
-// evictObject drops an object. c.mu is held. Whoever reads the bytes may go on.
-func (c *Cache) evictObject(e *cachedObject) {
-	if c.listOf(e).Remove(e.element); c.listOf(e) == c.large {
-		c.largeBytes -= e.size
-	} else {
-		c.smallBytes -= e.size
-	}
-	delete(c.objects, e.key)
-	c.usedBytes -= e.size
+// evict drops a range from memory. c.mu is held. Whoever reads the bytes may go on.
+func (c *Cache) evict(e *list.Element) smallRange {
+	r := c.recency.Remove(e).(smallRange)
+	delete(c.ranges, r.slot)
+	c.held -= r.size()
+	return r
 }
 
-// Used returns how many bytes of objects the cache holds or has reserved.
+// Used returns how many bytes of slots the cache holds or has reserved.
 func (c *Cache) Used() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.usedBytes
+	return c.held + c.reserved
 }

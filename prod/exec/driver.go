@@ -25,6 +25,7 @@ type Driver struct {
 
 	scans, txns  gate // of the metastore
 	smallUploads smallUploads
+	lateBodies   sync.Map // *preparedBody by bodyID
 
 	mu     sync.Mutex
 	queues map[string]*Queue
@@ -41,7 +42,6 @@ func New(o Options) (*Driver, error) {
 	if err := o.checkAndFillDefaults(); err != nil {
 		return nil, err
 	}
-	o.Cache.useDials(&o.Dials)
 	d := &Driver{options: o, queues: map[string]*Queue{}, nudge: make(chan struct{}), log: newLimitedLog(o.Log, o.Incidents)}
 	d.nudges = map[core.Branch]chan struct{}{}
 	d.ctx, d.stop = context.WithCancel(context.Background())
@@ -89,6 +89,7 @@ type machineRun struct {
 	joined   context.Context      // of the effects that Options.Joins selects; or nil
 
 	rewriteScans, rewriteTxns context.Context // the same for Options.Rewrites
+	slowFiles                 bool            // see slowFile
 }
 
 // Run drives a machine until the machine is done (nil), breaks its contract
@@ -194,8 +195,9 @@ func (r *machineRun) answerAtOnce(e *core.Effect, effects *sync.WaitGroup) bool 
 		reply, ok = r.driver.tryCachedFooter(&e.Op)
 	}
 	var took time.Duration
-	if !ok {
+	if !ok && !r.slowFiles {
 		reply, took, ok = r.driver.fetchFile(r.ctx, &e.Op)
+		r.slowFiles = took > slowFile
 	}
 	if !ok {
 		return false

@@ -9,6 +9,10 @@ import (
 	"nova/internal/retry"
 )
 
+// slowFile is the time of a read that has missed the page cache. After one, the machine's further fetches go
+// the usual way, which is concurrent.
+const slowFile = 500 * time.Microsecond
+
 // fetchFile performs a fetch from one of Options.Files in the caller's goroutine: a file needs no
 // hedge, connection or timeout, and these would cost more than reading it. It reports whether the
 // bytes are in their sink. If not, the caller performs the fetch like any other, which finds out why.

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core"
@@ -69,4 +70,24 @@ func TestOnlyAnIntactFileIsReadDirectly(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestColdFilesAreReadConcurrently(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const files, width, latency = 64, 16, 2 * time.Millisecond
+		f := newFixture(t, func(o *Options) { o.Files = o.Stores })
+		f.a.objects[objA.Key] = []byte("bytes")
+		f.a.before = func(core.Op) (core.Outcome, error) { time.Sleep(latency); return core.OK, nil }
+		var calls core.Group[core.Call]
+		began := time.Now()
+		err := f.Run(t.Context(), StepFunc(func(t core.Turn) bool {
+			return calls.Run(t, files, width, func(i int, c *core.Call, t core.Turn) bool {
+				_, answered := c.Await(t, core.Fetch(objA, 0, 5, checksum([]byte("bytes")), i))
+				return answered
+			})
+		}))
+		if took := time.Since(began); err != nil || len(f.sinks.by) != files || took > (1+files/width)*latency {
+			t.Errorf("%d files are read in %v: %v", len(f.sinks.by), took, err)
+		}
+	})
 }

@@ -3,10 +3,12 @@ package exec
 import (
 	"container/list"
 	"context"
+	"path"
 	"sync"
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/plan"
 	"nova/internal/sizes"
 )
 
@@ -25,7 +27,28 @@ type footerCache struct {
 	mu        sync.Mutex
 	usedBytes int64
 	footers   map[core.Obj]*list.Element
-	recency   *list.List // of *footer, the least recently used first
+	recency   *list.List      // of *footer, the least recently used first
+	bulk      map[string]bool // the folders of chains in which a footer has shown a large chunk
+
+	reading sync.Map // by core.Obj: a channel that is closed when a read of its footer has ended
+}
+
+// maxBulkChains bounds footerCache.bulk.
+const maxBulkChains = 4096
+
+func (f *footerCache) noteBulk(slot core.Obj) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.bulk) >= sizes.Limit(maxBulkChains, 2) {
+		clear(f.bulk)
+	}
+	f.bulk[path.Dir(slot.Key)] = true
+}
+
+func (f *footerCache) hasBulk(slot core.Obj) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.bulk[path.Dir(slot.Key)]
 }
 
 type cachedFooter struct {
@@ -50,13 +73,10 @@ func (f *footerCache) lookUp(op *core.Op) (core.Reply, bool) {
 	return x.reply, true
 }
 
-// keepFooter keeps the answer to a read, if it is a footer with the right checksum.
+// keepFooter keeps the answer to a read of a sound footer.
 func (f *footerCache) keepFooter(op *core.Op, r core.Reply) {
 	n := int64(len(r.Val))
-	if r.Outcome != core.OK || n != op.Len || n > f.maxBytes/4 {
-		return
-	}
-	if _, err := format.DecodeFooter(r.Val); err != nil {
+	if n != op.Len || n > f.maxBytes/4 {
 		return
 	}
 	f.mu.Lock()
@@ -104,11 +124,12 @@ func (d *Driver) readRange(ctx context.Context, op *core.Op) core.Reply {
 	if r, ok := c.footers.lookUp(op); ok {
 		return r
 	}
-	b, ok := c.lookUpRange(op.Obj(), op.Off, op.Len)
+	b, ok := c.read(op.Obj(), op.Off, op.Len)
 	if !ok && op.Off+op.Len <= sizes.Limit[int64](smallSlot, 1<<10) && isSlot(op.Obj()) {
 		within, cancel := context.WithTimeout(ctx, d.readTimeout())
-		b, ok = d.cachedRange(within, op.Obj(), op.Off, op.Len)
+		d.stage(op.Obj(), format.FooterWindow{Off: op.Off, Len: op.Len})(within)
 		cancel()
+		b, ok = c.read(op.Obj(), op.Off, op.Len)
 	}
 	if ok {
 		if footer, err := format.DecodeFooter(string(b)); err == nil {
@@ -116,8 +137,36 @@ func (d *Driver) readRange(ctx context.Context, op *core.Op) core.Reply {
 		}
 		c.forget(op.Obj()) // only a fresh read may call the footer damaged
 	}
+	return d.readFooter(ctx, op)
+}
+
+// readFooter reads a footer by way of the cache of footers. Members ask for the same ones at the same time, so it
+// first awaits a read that is in flight.
+func (d *Driver) readFooter(ctx context.Context, op *core.Op) core.Reply {
+	footers, done := &d.options.Cache.footers, make(chan struct{})
+	if other, inFlight := footers.reading.LoadOrStore(op.Obj(), done); inFlight {
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+		}
+	} else {
+		defer close(done)
+		defer footers.reading.Delete(op.Obj())
+	}
+	if r, ok := footers.lookUp(op); ok {
+		return r
+	}
 	r := d.readStore(ctx, op)
-	c.footers.keepFooter(op, r)
+	footer, err := format.DecodeFooter(r.Val)
+	if r.Outcome == core.OK && err == nil {
+		footers.keepFooter(op, r)
+	}
+	if isSlot(op.Obj()) {
+		d.options.Bytes.takeAtOnce(int64(len(r.Val)))
+		if plan.SmallRangeStart(&d.options.Dials, footer) > 0 {
+			footers.noteBulk(op.Obj())
+		}
+	}
 	return r
 }
 

@@ -37,11 +37,11 @@ type Options struct {
 	// Files has those of Stores that are on a local disk, without any cache before them. A machine's fetches
 	// into Sinks read them directly, and are charged to no budget.
 	Files map[core.Store]ObjectStore
-	// Cache holds whole objects that many small pieces are read from. Without a cache
+	// Cache holds the small chunks of slots. Without a cache
 	// every run of pieces is read with a request of its own, and none is sent ahead. Drivers
 	// with the same dials may share a cache.
 	Cache *Cache
-	// Bytes bounds the bytes a second that pass through the process; nil is no bound.
+	// Bytes bounds the bytes a second that the process fetches; nil is no bound.
 	Bytes *Budget
 	// Requests bounds the requests a second to each object store; a store without a budget
 	// has no bound. Give the serving side no budget of the auditor's: when a store asks for
@@ -78,7 +78,7 @@ type Options struct {
 	DeleteDelay time.Duration
 	// Buffer is the longest body that is read completely before it is sent; 0 is 8 MiB.
 	// A missing or damaged source then costs no request. Longer bodies are read while
-	// they are sent.
+	// they are sent, unless they need very many requests.
 	Buffer int64
 
 	// OnNote is told every note of a machine. It is called from many goroutines
@@ -105,7 +105,7 @@ type Widths struct {
 	Rewrites int // creates and parts of bytes that are read from a store: each may hold a buffer or two connections
 	Copies   int // parts copied inside the store
 	Deletes  int // multi-deletes
-	Fetches  int // fetches into sinks, and reads of whole objects into the cache
+	Fetches  int // fetches into sinks, and into the cache
 }
 
 func (w Widths) withDefaults() Widths {

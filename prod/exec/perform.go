@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/retry"
 )
@@ -78,7 +79,7 @@ func (d *Driver) perform(ctx context.Context, op *core.Op) core.Reply {
 		}
 		return d.fetchToSink(ctx, op)
 	case core.KStage:
-		d.stageObject(op)
+		d.stage(op.Obj(), format.FooterWindow{Off: op.Off, Len: op.Len - op.Off - format.TrailerSize})
 		return core.Reply{}
 	}
 	d.log.warn("the driver does not know this kind of operation", op, core.Reply{Outcome: core.Refused}, nil)

@@ -76,12 +76,13 @@ func (s seedStore) Open(ctx context.Context, key string, off, n int64) (io.ReadC
 	}
 	s.Lock()
 	defer s.Unlock()
+	readsFooter := slices.ContainsFunc(s.originals, func(o original) bool { return o.key == key && off+n > o.footer.Off })
 	text, end := []byte(reply.Val), io.EOF
 	switch {
 	case s.nextBody == "breaks":
 		text, end = text[:len(text)/2], io.ErrUnexpectedEOF
 		s.Disturb()
-	case s.nextBody == "is garbled" && n < 0: // Only the cache reads so, and its damage excuses nothing.
+	case s.nextBody == "is garbled" && readsFooter: // Only the cache reads so, and its damage excuses nothing.
 		text[0]++
 		text[len(text)*19/20]++
 	}

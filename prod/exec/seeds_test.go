@@ -75,7 +75,7 @@ func newObjectSeed(c *steptest.Case) *objectSeed {
 	s.failure = steptest.Pick[error](c, "failure", steptest.ErrFault, conflictError{}, nil)
 	width := steptest.Pick(c, "width", 0, 1, 2)
 	o := Options{
-		Dials: core.SpecDials(), Meta: &fakeMeta{}, Sinks: &s.sinks, Blobs: fakeBlobs{1: []byte(seedBlob)},
+		Dials: core.SpecDials(), Meta: &fakeMeta{}, Sinks: &s.sinks, Blobs: fakeBlobs{1: []byte(seedBlob), 3: []byte(seedBlob[2:7])},
 		Log:     slog.New(slog.DiscardHandler),
 		Stores:  map[core.Store]ObjectStore{"a": seedStore{s, "a"}, "b": seedStore{s, "b"}, "retired": nil},
 		Retired: func(name core.Store) bool { return name == "retired" },
@@ -83,7 +83,7 @@ func newObjectSeed(c *steptest.Case) *objectSeed {
 		Buffer:  steptest.Pick[int64](c, "buffer", 1, 0), Unhedged: steptest.Pick(c, "unhedged", false, true),
 		Bytes: NewBudget(steptest.Pick[float64](c, "bytes a second", 0, 100_000), 1000),
 	}
-	o.Dials.DeleteBatch, o.Dials.ManySlots = steptest.Pick(c, "deletes", 1000, 1, 2), steptest.Pick(c, "many slots", 0, 2)
+	o.Dials.DeleteBatch = steptest.Pick(c, "deletes", 1000, 1, 2)
 	o.Dials.SizeTrigger = 32 * steptest.Pick[int64](c, "large chunk", 1<<10, 256<<10)
 	if size := steptest.Pick[int64](c, "cache", 7000, 0, 3000, 12_000); size > 0 {
 		o.Cache = NewCache(size)
@@ -177,17 +177,19 @@ func (s *objectSeed) read() {
 	o, at := s.pick()
 	c := steptest.Pick(s.Case, "chunk", o.chunks...)
 	s.fetches++
-	op := steptest.Pick(s.Case, "read", core.Stage(at, 0), core.Fetch(at, c.Off, c.Len, c.CRC, s.fetches),
+	op := steptest.Pick(s.Case, "read", core.StageSlot(at, o.footer.Off, int64(len(o.text))), core.Fetch(at, c.Off, c.Len, c.CRC, s.fetches),
 		core.ReadRange(at, o.footer.Off, o.footer.Len), core.Check(at, c.Off, c.Len, c.CRC),
 		core.ReadRange(at, c.Off, c.Len), core.ReadRange(at, o.footer.Off, 8))
+	if op.Kind == core.KStage {
+		s.do(op, func(core.Reply, bool) bool { return true })
+		return
+	}
 	stored := seedStore{s, at.Store}.read(at.Key, op.Off, op.Len)
 	s.do(op, func(r core.Reply, calm bool) bool {
 		s.sinks.mu.Lock()
 		defer s.sinks.mu.Unlock()
 		want, state := o.text[op.Off:op.Off+op.Len], s.stateOf(at, op.Off, op.Len)
 		switch {
-		case op.Kind == core.KStage:
-			return true
 		case r.Outcome == core.Absent:
 			return s.isAbsent(at)
 		case r.Outcome == core.Damaged, r.Outcome == core.OutOfRange:
@@ -221,13 +223,16 @@ func (s *objectSeed) drawBody() (body []core.Piece, want string) {
 		switch steptest.Pick(s.Case, "piece", "chunks", "chunks", "literal", "blob") {
 		case "literal":
 			body, want = slices.Concat(body, core.LiteralBody(""), core.LiteralBody("text")), want+"text"
-		case "blob": // Only the first of these exists.
-			b := steptest.Pick(s.Case, "blob", [][3]int64{{1, 2, 5}, {1, 2, 5}, {2, 2, 5}, {1, -1, 5}, {1, 2, 99}}...)
+		case "blob": // Only the first two exist.
+			b := steptest.Pick(s.Case, "blob", [][3]int64{{1, 2, 5}, {3, 0, 5}, {2, 2, 5}, {1, -1, 5}, {1, 2, 99}}...)
 			p := core.Piece{Kind: core.Blob, Blob: uint64(b[0]), Off: b[1], Len: b[2], CRC: checksum([]byte(seedBlob[2:7]))}
 			body, want = append(body, p), want+seedBlob[2:7]
 		default:
 			o, at := s.pick()
 			p := core.Piece{Kind: core.Range, From: at, NoCRC: steptest.Pick(s.Case, "no checksum", false, false, true) && o.unharmed}
+			if steptest.Pick(s.Case, "names the footer", true, true, true, false) {
+				p.FooterOff, p.FooterLen = o.footer.Off, o.footer.Len
+			}
 			if other := steptest.Pick[core.Store](s.Case, "also in", "b", "a"); other != at.Store {
 				p.Also = []core.Obj{{Store: other, Key: o.key}}
 			}
@@ -253,7 +258,7 @@ func (s *objectSeed) write() {
 	s.do(op, func(r core.Reply, calm bool) bool {
 		var absent, damaged, unreadable, invalid bool // some piece is
 		for _, p := range body {
-			invalid = invalid || p.Kind == core.Blob && (p.Blob != 1 || p.Off != 2 || p.Len != 5)
+			invalid = invalid || (p.Kind == core.Blob && (p.Blob == 2 || p.Off < 0 || p.Len != 5))
 			if places := append([]core.Obj{p.From}, p.Also...); p.Kind == core.Range {
 				has := func(state core.Outcome) bool {
 					return slices.ContainsFunc(places, func(at core.Obj) bool { return s.stateOf(at, p.Off, p.Len) == state })
@@ -287,11 +292,13 @@ func (s *objectSeed) checkCache(atRest bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var held int64
-	for _, e := range c.objects {
-		held += max(e.size, int64(len(e.bytes)))
+	for _, e := range c.ranges {
+		held += e.Value.(smallRange).size()
 	}
-	if held != c.smallBytes+c.largeBytes || held > c.usedBytes || atRest && held != c.usedBytes || c.usedBytes > c.maxBytes {
-		s.Fatalf("a cache of %d bytes holds %d, and counts %d: %d small and %d large",
-			c.maxBytes, held, c.usedBytes, c.smallBytes, c.largeBytes)
+	if held != c.held || held+c.reserved > c.maxBytes {
+		s.Fatalf("a cache of %d bytes holds %d, counts %d, and has reserved %d", c.maxBytes, held, c.held, c.reserved)
+	}
+	if atRest && (c.reserved != 0 || len(c.fetches) > 0 || !c.fetchShare.TryAcquire(c.maxBytes/4) || !c.aheadShare.TryAcquire(c.maxBytes/4)) {
+		s.Fatalf("at rest, the cache has %d fetches and reserves %d bytes, or a share is not free", len(c.fetches), c.reserved)
 	}
 }

@@ -57,10 +57,10 @@ func longFetchHasLonger(t *testing.T) {
 	f.a.objects["source"], f.a.objects["small"] = []byte(src), []byte("0123456789")
 	f.do(t, core.Fetch(objA, 0, 1<<20, checksum([]byte(src)), 1), core.OK)
 	f.do(t, core.Fetch(core.Obj{Store: "a", Key: "small"}, 0, 10, checksum([]byte("0123456789")), 2), core.Unknown)
-	// The same holds for whole objects that are read into the cache.
-	f.a.objects["staged"] = []byte(src)
-	for key, want := range map[string]bool{"staged": true, "small": false} {
-		if _, ok := f.wholeObject(t.Context(), core.Obj{Store: "a", Key: key}); ok != want {
+	// The same holds for slots that are read into the cache.
+	for key, want := range map[string]bool{"long": true, "short": false} {
+		_, footer := slotAt(f.a, key, map[string]string{"long": src, "short": "0123456789"}[key])
+		if ok := f.stage(core.Obj{Store: "a", Key: key}, footer)(t.Context()); ok != want {
 			t.Errorf("%s came into the cache: %v, want %v", key, ok, want)
 		}
 	}

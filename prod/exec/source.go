@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/core/plan"
 )
 
 // sourceError says why the bytes of an effect could not be read. The effect is answered
@@ -143,15 +141,14 @@ func (r *replicaReader) openPlace(o core.Obj) (opened bool, _ error) {
 	return false, nil
 }
 
-// cachedRange returns bytes of an object by way of the cache, like wholeObject.
-func (d *Driver) cachedRange(ctx context.Context, o core.Obj, off, n int64) ([]byte, bool) {
-	if b, ok := d.options.Cache.lookUpRange(o, off, n); ok {
-		return b, true
-	}
-	if b, ok := d.wholeObject(ctx, o); ok {
-		return cut(b, off, n)
-	}
-	return d.options.Cache.lookUpRange(o, off, n) // It may have reached the staging file meanwhile.
+// readFull reads bytes of one object, within the time of a fetch.
+func (d *Driver) readFull(ctx context.Context, o core.Obj, off int64, into []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, d.fetchTimeout(int64(len(into))))
+	defer cancel()
+	r := d.readReplicas(ctx, []core.Obj{o}, off, int64(len(into)))
+	defer func() { _ = r.Close() }()
+	_, err := io.ReadFull(r, into)
+	return err
 }
 
 func isSettled(o core.Obj) bool { return strings.HasPrefix(o.Key, "data/") }
@@ -159,83 +156,6 @@ func isSettled(o core.Obj) bool { return strings.HasPrefix(o.Key, "data/") }
 func isSlot(o core.Obj) bool {
 	_, _, _, err := keys.ParseSlot(o.Key)
 	return err == nil
-}
-
-// wholeObject returns the bytes of an object by way of the cache. It returns false if
-// the object must be read directly.
-func (d *Driver) wholeObject(ctx context.Context, o core.Obj) ([]byte, bool) {
-	if b, ok := d.options.Cache.lookUp(o); ok {
-		return b, true
-	}
-	if !d.options.Cache.mayFit(o) {
-		return nil, false
-	}
-	return d.options.Cache.loadObject(ctx, o, func(f func()) { d.background.Go(f) }, func(reserve func(int64) bool) ([]byte, bool) {
-		return d.fetchWholeObject(o, reserve)
-	})
-}
-
-// fetchWholeObject reads an object for the cache, in one request that is not retried.
-// When the request fails, the caller reads the bytes directly.
-func (d *Driver) fetchWholeObject(o core.Obj, reserve func(int64) bool) ([]byte, bool) {
-	store, ok := d.stores[o.Store]
-	if !ok || d.options.Retired(o.Store) || store.fetches.enter(d.ctx) != nil {
-		return nil, false
-	}
-	defer store.fetches.leave()
-	if d.pause(d.ctx); store.requests.Wait(d.ctx, 1) != nil {
-		return nil, false
-	}
-	// The answer tells the object's length. Until then the time of a small request holds.
-	ctx, cancel := context.WithCancel(d.ctx)
-	defer cancel()
-	deadline := time.AfterFunc(d.serviceTime(), cancel)
-	defer deadline.Stop()
-	r, reply, err := store.Open(ctx, o.Key, 0, -1)
-	store.requests.noteAnswer(reply.Outcome != core.Unknown, err)
-	if reply.Outcome != core.OK {
-		return nil, false
-	}
-	defer func() { _ = r.Close() }()
-	if !reserve(reply.Size) {
-		return nil, false
-	}
-	deadline.Reset(d.fetchTimeout(reply.Size))
-	b := make([]byte, reply.Size)
-	if _, err := io.ReadFull(r, b); err != nil {
-		return nil, false
-	}
-	return b, true
-}
-
-// stageObject begins to read an object into the cache, if the object fits.
-func (d *Driver) stageObject(op *core.Op) {
-	c, o := d.options.Cache, op.Obj()
-	if c == nil || op.Len > c.maxObject || !c.mayFit(o) {
-		return
-	}
-	if _, ok := c.lookUp(o); ok || c.staging.holds(o) {
-		return
-	}
-	d.background.Go(func() { d.wholeObject(d.ctx, o) })
-}
-
-// stageSources begins to read the slots of a body of many small pieces, which no machine has staged:
-// see plan.Output.TrustSpans. The body's reader would fetch one after the other.
-func (d *Driver) stageSources(body []core.Piece) {
-	c, dials := d.options.Cache, &d.options.Dials
-	if c == nil || dials.ManySlots == 0 || len(body) < dials.ManySlots {
-		return
-	}
-	runs := bodyReader{pieces: body}
-	for i := 0; i < len(body); {
-		p, run := &body[i], runs.runFrom(i)
-		if p.Kind == core.Range && run.longest < plan.LargeChunk(dials) && !isSettled(p.From) && c.touch(p.From) == nil {
-			op := core.Stage(p.From, 0)
-			d.stageObject(&op)
-		}
-		i = max(run.end, i+1)
-	}
 }
 
 // fetchToSink reads bytes and hands them to a sink when all have come and their checksum is
@@ -267,8 +187,8 @@ func (d *Driver) fetchToSink(ctx context.Context, op *core.Op) core.Reply {
 // their checksum.
 func (d *Driver) fetchBytes(ctx context.Context, store *boundedStore, op *core.Op) ([]byte, error) {
 	o := op.Obj()
-	if b, ok := d.options.Cache.lookUp(o); ok && op.Off+op.Len <= int64(len(b)) {
-		if b = b[op.Off : op.Off+op.Len : op.Off+op.Len]; checksum(b) == op.CRC {
+	if b, ok := d.options.Cache.read(o, op.Off, op.Len); ok {
+		if checksum(b) == op.CRC {
 			return append([]byte(nil), b...), nil
 		}
 		d.options.Cache.forget(o)
@@ -281,12 +201,8 @@ func (d *Driver) fetchBytes(ctx context.Context, store *boundedStore, op *core.O
 	if err := d.options.Bytes.Wait(ctx, op.Len); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.fetchTimeout(op.Len))
-	defer cancel()
-	s := d.readReplicas(ctx, []core.Obj{o}, op.Off, op.Len)
-	defer func() { _ = s.Close() }()
 	b := make([]byte, op.Len)
-	if _, err := io.ReadFull(s, b); err != nil {
+	if err := d.readFull(ctx, o, op.Off, b); err != nil {
 		return nil, err
 	}
 	if sum := checksum(b); sum != op.CRC {

@@ -14,7 +14,7 @@ import (
 	"nova/core/plan"
 )
 
-// Staging is a temporary file that takes the slots for which a Cache has no memory. The file is a
+// Staging is a temporary file that takes the small ranges for which a Cache has no memory. The file is a
 // ring: a new slot overwrites the oldest. It has no name, so nothing is left of it after a crash.
 // A slot that cannot be written or read is simply fetched again. The methods of nil do nothing.
 type Staging struct {
@@ -50,8 +50,9 @@ type pageKey struct {
 }
 
 type stagedPage struct {
-	at  [pageSlots]int64 // counts as Staging.written does
-	len [pageSlots]int32 // 0: the file lacks the slot
+	at    [pageSlots]int64 // counts as Staging.written does
+	start [pageSlots]int64 // of the range in its slot
+	len   [pageSlots]int32 // 0: the file lacks the slot
 }
 
 func pageOf(o core.Obj) (_ pageKey, index uint64) {
@@ -89,8 +90,8 @@ func (s *Staging) Close() {
 	}
 }
 
-func (s *Staging) add(o core.Obj, slot []byte) {
-	n := int64(len(slot))
+func (s *Staging) add(r smallRange) {
+	n := int64(len(r.bytes))
 	if s == nil || n > s.size {
 		return
 	}
@@ -105,36 +106,37 @@ func (s *Staging) add(o core.Obj, slot []byte) {
 		at += left
 	}
 	s.written = at + n
-	key, i := pageOf(o)
+	key, i := pageOf(r.slot)
 	if s.pages[key] == nil {
 		s.pages[key], s.written = &stagedPage{}, at+max(n, min(pageBytes, s.size))
 	}
-	if _, err := s.file.WriteAt(slot, at%s.size); err != nil {
+	if _, err := s.file.WriteAt(r.bytes, at%s.size); err != nil {
 		s.failed(err)
 		return
 	}
-	s.pages[key].at[i], s.pages[key].len[i] = at, int32(n)
+	s.pages[key].at[i], s.pages[key].start[i], s.pages[key].len[i] = at, r.start, int32(n)
 }
 
 func (s *Staging) isOverwritten(at int64) bool { return at < s.written-s.size }
 
-// find returns where the file has a slot, or a length of 0. s.mu is held.
-func (s *Staging) find(o core.Obj) (offset, length int64) {
+// find returns where the file has some bytes of a slot. s.mu is held.
+func (s *Staging) find(o core.Obj, off, n int64) (at int64, ok bool) {
 	key, i := pageOf(o)
 	if p := s.pages[key]; p != nil && !s.isOverwritten(p.at[i]) {
-		return p.at[i] % s.size, int64(p.len[i])
+		off -= p.start[i]
+		return p.at[i]%s.size + off, off >= 0 && off+n <= int64(p.len[i])
 	}
-	return 0, 0
+	return 0, false
 }
 
-func (s *Staging) holds(o core.Obj) bool {
+func (s *Staging) holds(o core.Obj, off, n int64) bool {
 	if s == nil {
 		return false
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	_, length := s.find(o)
-	return length > 0
+	_, ok := s.find(o, off, n)
+	return ok
 }
 
 // read returns some bytes of a slot, if the file has them.
@@ -143,13 +145,13 @@ func (s *Staging) read(o core.Obj, off, n int64) ([]byte, bool) {
 		return nil, false
 	}
 	s.mu.RLock()
-	at, length := s.find(o)
-	if length == 0 || off+n > length {
+	at, ok := s.find(o, off, n)
+	if !ok {
 		s.mu.RUnlock()
 		return nil, false
 	}
 	b := make([]byte, n)
-	_, err := s.file.ReadAt(b, at+off)
+	_, err := s.file.ReadAt(b, at)
 	s.mu.RUnlock()
 	if err != nil {
 		s.forget(o)

@@ -28,9 +28,9 @@ type upload struct {
 	admitted chan struct{}
 }
 
-// sendRewrite sends a body that is read from stores, once the link has room for it. An upload that has waited until
+// sendOverUplink sends the body of a rewrite once the link has room for it. An upload that has waited until
 // its NotAfter is not sent.
-func (d *Driver) sendRewrite(ctx context.Context, s *boundedStore, op *core.Op) core.Reply {
+func (d *Driver) sendOverUplink(ctx context.Context, s *boundedStore, op *core.Op, body *preparedBody) core.Reply {
 	u := s.uplink.enqueue(core.BodySize(op.Body))
 	defer s.uplink.remove(u)
 	select {
@@ -46,11 +46,12 @@ func (d *Driver) sendRewrite(ctx context.Context, s *boundedStore, op *core.Op) 
 		defer d.smallUploads.end()
 	}
 	began := time.Now()
-	reply := d.sendIntact(ctx, s, op)
-	switch took := time.Since(began); {
-	case took > d.serviceTime()*3/4:
+	body.sentAt = began
+	reply := d.sendIntact(ctx, s, op, body)
+	switch {
+	case time.Since(body.sentAt) > d.serviceTime()*3/4:
 		s.uplink.narrow()
-	case took < d.serviceTime()/3 && reply.Outcome == core.OK:
+	case time.Since(began) < d.serviceTime()/3 && reply.Outcome == core.OK:
 		s.uplink.widen(u.bytes)
 	}
 	return reply

@@ -44,6 +44,8 @@ func (l BatchLimits) orDefaults() BatchLimits {
 type Batcher struct {
 	// StoreLatency is the time of a PUT without load; nil: it is short. Set it before the first use.
 	StoreLatency func() time.Duration
+	// LargeChunk is plan.LargeChunk; 0 leaves a slot's streams in their order. Set it before the first use.
+	LargeChunk int64
 
 	limits   BatchLimits
 	now      func() core.Ms
@@ -176,6 +178,9 @@ func (b *Batcher) fly(chunks []*chunk, before, f *flight) {
 	r := serve.Request{Verb: serve.VerbAppend, Chunks: make([]serve.AppendChunk, 0, len(chunks))}
 	for _, c := range chunks {
 		c.write(b.blobs)
+	}
+	chunks = b.largeFirst(chunks)
+	for _, c := range chunks {
 		r.Chunks = append(r.Chunks, c.request)
 	}
 	if before != nil {

@@ -101,6 +101,7 @@ func newSeed(c *steptest.Case) *seed {
 		Slot: steptest.Pick[int64](c, "slot", 4000, 600, 150), Buffered: steptest.Pick[int64](c, "buffered", 1<<20, 3000, largestBatch),
 		Flying: steptest.Pick(c, "flying", 4, 2, 1), PerSecond: steptest.Pick(c, "slots a second", 0, 0, 2),
 	}, clock, NewRecent("s", steptest.Pick[int64](c, "recent bytes", 1<<20, 2000, 0)), s.send)
+	s.batcher.LargeChunk = steptest.Pick[int64](c, "large chunk", 300, 50, 0)
 	return s
 }
 

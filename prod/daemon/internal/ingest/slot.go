@@ -63,6 +63,27 @@ func (b *Batcher) fillSlot(limit int64) (chunks []*chunk) {
 	return chunks
 }
 
+// largeFirst moves the streams that have a large chunk before the others, whose chunks an auditor can then
+// fetch with one request: see plan.SmallRangeStart. A stream's chunks stay together, and in their order.
+func (b *Batcher) largeFirst(written []*chunk) []*chunk {
+	isLarge := func(c *chunk) bool { return c.request.Len >= b.LargeChunk }
+	if !slices.ContainsFunc(written, isLarge) {
+		return written
+	}
+	var large, small []*chunk
+	for first, end := 0, 0; first < len(written); first = end {
+		for end < len(written) && written[end].line == written[first].line {
+			end++
+		}
+		if ofStream := written[first:end]; slices.ContainsFunc(ofStream, isLarge) {
+			large = append(large, ofStream...)
+		} else {
+			small = append(small, ofStream...)
+		}
+	}
+	return append(large, small...)
+}
+
 // fitting counts the first batches that fit into so many bytes, up to most. An empty slot takes any batch.
 func (l *line) fitting(room int64, most int, empty bool) (n int) {
 	for ; n < min(len(l.batches), most) && (empty && n == 0 || l.batches[n].room <= room); n++ {
