@@ -26,7 +26,7 @@ func TestDrawnLoads(t *testing.T) {
 		For: []core.Ms{2 * loads.Hour}, Stars: []int{1, 1, 2}, Quota: defaultQuota / scale,
 		Streams: 120, Slots: 600, Records: 1000, Bytes: 50e6, RecordBytes: 1 << 20,
 	}
-	loads.ForEach(t, limits, []uint64{53}, func(t *testing.T, load *loads.Load) {
+	loads.ForEach(t, limits, []uint64{2, 53}, func(t *testing.T, load *loads.Load) {
 		synctest.Test(t, func(t *testing.T) {
 			s := runLoad(t, load, scale)
 			s.report()
@@ -37,7 +37,7 @@ func TestDrawnLoads(t *testing.T) {
 	})
 }
 
-// One chain catches up after a pause, which leaves its batches overdue. Each bulk stream fills one output.
+// One chain catches up after a pause. Each bulk stream fills one output.
 func TestRatesOfAChain(t *testing.T) {
 	tier.Computing(t)
 	const pause = 22 * loads.Minute
@@ -48,7 +48,7 @@ func TestRatesOfAChain(t *testing.T) {
 		work, wanted float64 // the latter a second
 	}{
 		"MB of large chunks": {bulk, 24 * 28 * 0.3, 100},
-		"overdue streams":    {small, 640, 150},
+		"quiet streams":    {small, 640, 150},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -67,6 +67,29 @@ func TestRatesOfAChain(t *testing.T) {
 	}
 }
 
+// Each upload waits longer than its write lease, and all together longer than the orphan grace.
+func TestALowByteBudgetOnlySlowsRewrites(t *testing.T) {
+	tier.Computing(t)
+	synctest.Test(t, func(t *testing.T) {
+		const streams, records, bytes, perSecond = 4, 18, 1_000_000, 0.01 * (1 << 20)
+		flags := fmt.Sprintf("--standard-bucket=%s --express-bucket=%[1]s --rewrite-mib-per-second=0.01", agedBucket)
+		a := newAgedServer(t, flags, 1)
+		for i := range streams {
+			a.must(a.stream(fmt.Sprint("s", i)).Create(t.Context(), s2.StreamConfig{}))
+		}
+		for i := range streams * records {
+			_, err := a.append(fmt.Sprint("s", i%streams), strings.Repeat("x", bytes))
+			a.must(err)
+		}
+		for began := time.Now(); time.Since(began) < time.Hour || a.countRows().spans > 0; time.Sleep(10 * time.Minute) {
+			allowed := perSecond * time.Since(began).Seconds()
+			if fetched := float64(a.meter.read().slotsRead); fetched > allowed+records*bytes || allowed > 1.2*streams*records*bytes {
+				t.Fatalf("after %v, rewrites have fetched %.0f bytes of %.0f, and are unfinished", time.Since(began), fetched, allowed)
+			}
+		}
+	})
+}
+
 // loadedServer is a server that has performed the steps of a load. Its second star is the express one. Its
 // metastore takes 1 ms for a read, and 5 ms for a write.
 type loadedServer struct {
@@ -77,6 +100,9 @@ type loadedServer struct {
 func runLoad(t *testing.T, load *loads.Load, scale int64) loadedServer {
 	flags := fmt.Sprintf("--standard-bucket=%s --express-bucket=%s --denorm-age-cap=%dms --express-denorm-age-cap=%[3]dms --etcd-quota-mib=%d",
 		agedBucket, listOf(agedBucket, agedExpressBucket)[load.Stars-1], load.AgeCap, load.Quota*scale>>20)
+	if load.NoStaging {
+		flags += " --staging-mib=0"
+	}
 	a := newAgedServer(t, flags, scale)
 	a.stores.BeforeMetaRequest(func(op *core.Op) {
 		time.Sleep(time.Millisecond)
@@ -85,8 +111,9 @@ func runLoad(t *testing.T, load *loads.Load, scale int64) loadedServer {
 		}
 	})
 	dials := a.config.Dials
-	dials.StagedBytes = a.flags.auditor.StagingBytes
+	dials.StagedBytes = max(a.flags.auditor.StagingBytes, a.flags.auditor.Cache/2)
 	s, began := loadedServer{a, loads.NewJudge(load, dials)}, daemon.WallClock()
+	s.judge.FetchCache = a.flags.auditor.Cache
 	for _, step := range load.Steps() {
 		s.sampleUntil(began + step.At)
 		s.perform(&step)
@@ -150,7 +177,7 @@ func (s loadedServer) request(step *loads.Step, stream *loads.Stream) (err error
 	case loads.Delete:
 		err = remote.Delete(s.Context())
 	default:
-		_, err = s.append(stream.Name, strings.Repeat("x", int(step.RecordBytes)))
+		_, err = s.append(stream.Name, strings.Repeat("x", int(stream.RecordBytes)))
 	}
 	return err
 }
@@ -174,7 +201,7 @@ func (s loadedServer) catchUp() time.Duration {
 
 func (s loadedServer) report() {
 	counts := s.meter.read()
-	sent := loads.Requests{SlotBytes: counts.slotsRead}
+	sent := loads.Requests{SlotBytes: counts.slotsRead, SlotGets: counts.requests[agedRequest{"GET", keys.SlotsPrefix}]}
 	for kind, n := range counts.requests {
 		if kind.verb == "GET" {
 			sent.Gets += n

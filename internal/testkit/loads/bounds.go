@@ -136,6 +136,7 @@ func (j *Judge) rounds() int64 {
 type Requests struct {
 	Puts, Gets int64
 	SlotBytes  int64 // that were read
+	SlotGets   int64 // 0: not counted
 }
 
 // Report samples the stores a last time, logs each figure, and fails the test if one exceeds its bound. Idle is
@@ -149,7 +150,10 @@ func (j *Judge) Report(t *testing.T, w *world.World, now core.Ms, sent, idle Req
 	if j.err != nil || j.slots.objects == 0 {
 		t.Errorf("the judge has seen %d slots: %v", j.slots.objects, j.err)
 	}
-	t.Logf("slots: %+v; outputs: %+v", j.slots, j.outputs)
+	if j.load.Mixed && j.mixedSlots == 0 {
+		t.Error("no slot has both large and small chunks")
+	}
+	t.Logf("slots: %+v, of which %d are mixed; outputs: %+v", j.slots, j.mixedSlots, j.outputs)
 	for _, f := range j.figures {
 		if f.got > f.bound {
 			t.Errorf("%s: %.2f, want at most %.2f", f.what, f.got, f.bound)
@@ -176,9 +180,15 @@ func (j *Judge) judgeRewrites() {
 
 // judgeRequests allows each restart to fill the cache again, and each start the requests of half an idle hour.
 func (j *Judge) judgeRequests(sent, idle Requests) {
-	restarts, large := int64(len(j.load.Restarts)), j.largeSlotBytes
+	restarts, large := int64(len(j.load.Restarts)), j.large.bytes
 	other := j.slots.bytes - large
-	fetched := large*12/10 + 3*other + restarts*min(other, j.dials.StagedBytes)
+	fetched := large*11/10 + 3*other + restarts*min(other, j.dials.StagedBytes)
+	if j.mixedSlots > 0 { // An auditor fetches whole slots until it has seen a large chunk of their chain.
+		fetched += (1 + restarts) * int64(j.load.Stars) * j.FetchCache / 4
+	}
+	if j.load.Mixed {
+		j.atMost("GETs of slots", float64(sent.SlotGets), float64(3*j.slots.objects*(1+restarts)+j.large.chunks))
+	}
 	j.atMost("fetches of a slot's byte", float64(sent.SlotBytes)/float64(j.slots.bytes), float64(fetched)/float64(j.slots.bytes))
 
 	hours := float64(j.load.For)/float64(Hour) + float64(1+restarts)/2

@@ -27,13 +27,15 @@ var streamCounts = []int{1, 2, 7, 9, 15, 17, 60, 70, 300}
 const (
 	// mostTogether bounds the bytes that a star gets at one time.
 	mostTogether = 6 << 20
+	// fullSlot leaves just room for some small chunks in a slot of the default size.
+	fullSlot = 4_000_000
 	// smallQuota is so small that some thousand waiting records cause a round.
 	smallQuota = 16 << 20
 )
 
 func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
-// Draw returns the load of a seed.
+// Draw returns the load of a seed. Every fourth has bulk and quiet streams in the same slots.
 func Draw(seed uint64, limits Limits) *Load {
 	r := rand.New(rand.NewPCG(seed, 0))
 	l := &Load{For: pick(r, limits.For...), Stars: pick(r, limits.Stars...)}
@@ -44,6 +46,11 @@ func Draw(seed uint64, limits Limits) *Load {
 	if r.IntN(2) == 0 {
 		l.PauseAt, l.PauseFor = pick(r, 0, 0, l.For/4), pick(r, 10*Minute, l.For/2, l.For/2)
 	}
+	if seed%4 == 2 {
+		l.Mixed, l.NoStaging, l.Groups = true, r.IntN(3) == 0, drawMixed(r, &limits, l.Stars)
+		l.AgeCap = min(l.AgeCap, Hour)
+		return l
+	}
 	groups := pick(r, 1, 1, 2, 3)
 	for i := range groups {
 		g := drawGroup(r, &limits, l.For, groups*l.Stars)
@@ -53,6 +60,21 @@ func Draw(seed uint64, limits Limits) *Load {
 		l.Groups = append(l.Groups, g)
 	}
 	return l
+}
+
+// drawMixed draws quiet streams, and bulk streams that fill their slots, from the first or from a later one.
+func drawMixed(r *rand.Rand, limits *Limits, stars int) []Group {
+	bulk := Group{RecordBytes: pick[int64](r, 300_000, 1_000_000), From: Minute, Every: pick(r, Second/4, Second)}
+	slot := pick[int64](r, 1_000_000, fullSlot)
+	bulk.Together = int(slot / bulk.RecordBytes)
+	bulk.Streams = bulk.Together * pick(r, 1, 3)
+	bulk.Times = min(int(limits.Bytes/slot), limits.Records/2/bulk.Together, limits.Slots/4) / stars
+
+	quiet := Group{Streams: min(pick(r, 3, 8, 70, 192), limits.Streams/stars), RecordBytes: 100, From: Minute, Every: bulk.Every}
+	alone := pick(r, 0, 0, 40)
+	quiet.Times, bulk.From = alone+bulk.Times, bulk.From+core.Ms(alone)*bulk.Every
+	quiet.Together = max(1, min(quiet.Streams, limits.Records/stars/quiet.Times))
+	return []Group{quiet, bulk}
 }
 
 // drawGroup draws a group within one of so many shares of the limits.

@@ -17,6 +17,9 @@ const sampleEvery = 5 * Minute
 // Judge follows a load by what the stores hold. It shares no decision with the auditor, and takes only these
 // from the dials: PollEvery, SessionTTL, Shards and StagedBytes.
 type Judge struct {
+	// FetchCache is the size of the auditor's cache, if it has a real one.
+	FetchCache int64
+
 	load  *Load
 	dials core.Dials
 
@@ -27,6 +30,8 @@ type Judge struct {
 	objects             map[string]*object // all that were seen
 	slots, outputs      totals
 	largeSlotBytes      int64   // of the slots that have only large chunks
+	large               totals  // chunks
+	mixedSlots          int64   // that have large and small chunks
 	lateness            core.Ms // the longest that a batch marker has been ripe
 	largestRound        core.Ms
 	figures             []figure
@@ -194,12 +199,24 @@ func (j *Judge) count(stored *world.Object) *object {
 
 func (j *Judge) countSlot(footer format.Footer, size int64) {
 	j.slots.add(int64(footer.Len()), size)
-	onlyLarge := true
-	for _, c := range footer.Chunks() {
+	large := map[uint64]bool{} // streams
+	largeChunks, chunks := 0, footer.Chunks()
+	for _, c := range chunks {
 		j.streams[c.Stream].appended.add(1, c.Len)
-		onlyLarge = onlyLarge && c.Len >= largeChunk
+		if c.Len >= largeChunk {
+			j.large.add(1, c.Len)
+			large[c.Stream] = true
+			largeChunks++
+		}
 	}
-	if onlyLarge {
+	for i := 1; i < len(chunks); i++ {
+		if large[chunks[i].Stream] && !large[chunks[i-1].Stream] {
+			j.err = fmt.Errorf("a slot has small stream %d before large stream %d", chunks[i-1].Stream, chunks[i].Stream)
+		}
+	}
+	if largeChunks == len(chunks) {
 		j.largeSlotBytes += size
+	} else if largeChunks > 0 {
+		j.mixedSlots++
 	}
 }

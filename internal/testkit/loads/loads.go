@@ -34,6 +34,9 @@ type Load struct {
 	Restarts []core.Ms // of all stars and the auditor
 
 	PauseAt, PauseFor core.Ms // of all duties; 0: there is no pause
+
+	Mixed     bool // appends of several groups that are due together are one step, so they share slots
+	NoStaging bool // the auditor has no staging file
 }
 
 // Group is streams that are used alike. Every star has them.
@@ -65,17 +68,17 @@ const (
 
 // Step is what happens at one time, to all its streams concurrently.
 type Step struct {
-	At          core.Ms
-	Verb        Verb
-	Streams     []*Stream
-	RecordBytes int64 // Append
+	At      core.Ms
+	Verb    Verb
+	Streams []*Stream
 }
 
 // Stream is a stream of a load.
 type Stream struct {
-	Name   string
-	Star   int
-	MaxAge core.Ms
+	Name        string
+	Star        int
+	MaxAge      core.Ms
+	RecordBytes int64
 
 	ID      uint64 // the test sets it when it has created the stream
 	Records uint64 // those of the steps that the judge was told of, with trim commands
@@ -96,7 +99,22 @@ func (l *Load) Steps() (steps []Step) {
 		steps = append(steps, l.Groups[i].steps(i, l.Stars)...)
 	}
 	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
+	if l.Mixed {
+		steps = joinAppends(steps)
+	}
 	return slices.DeleteFunc(steps, func(s Step) bool { return s.At >= l.For })
+}
+
+func joinAppends(steps []Step) (joined []Step) {
+	for i, s := range steps {
+		if i > 0 && s.Verb == Append && steps[i-1].Verb == Append && steps[i-1].At == s.At {
+			last := &joined[len(joined)-1]
+			last.Streams = append(last.Streams, s.Streams...)
+		} else {
+			joined = append(joined, s)
+		}
+	}
+	return joined
 }
 
 func (g *Group) steps(group, stars int) []Step {
@@ -104,7 +122,8 @@ func (g *Group) steps(group, stars int) []Step {
 	newStreams := func() (onStars []*Stream) {
 		for star := range stars {
 			created++
-			onStars = append(onStars, &Stream{Name: fmt.Sprint("stream-", group, "-", created), Star: star, MaxAge: g.MaxAge})
+			name := fmt.Sprint("stream-", group, "-", created)
+			onStars = append(onStars, &Stream{Name: name, Star: star, MaxAge: g.MaxAge, RecordBytes: g.RecordBytes})
 		}
 		return onStars
 	}
@@ -120,7 +139,7 @@ func (g *Group) steps(group, stars int) []Step {
 			next = 0
 		}
 		at := g.From + core.Ms(n)*g.Every
-		steps = append(steps, Step{at, Append, slices.Concat(streams[next : next+g.Together]...), g.RecordBytes})
+		steps = append(steps, Step{at, Append, slices.Concat(streams[next : next+g.Together]...)})
 		isTurnOf := func(times int) bool { return (n+1)*times/g.Times > n*times/g.Times }
 		if isTurnOf(g.Trims) {
 			steps = append(steps, Step{At: at, Verb: Trim, Streams: streams[next]})

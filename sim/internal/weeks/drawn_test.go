@@ -10,14 +10,14 @@ import (
 
 const productionShards = 16
 
-// The kept seeds are those that kill mutants.
+// The kept seeds are those that kill mutants, and one with mixed slots.
 func TestDrawnLoads(t *testing.T) {
 	tier.Computing(t)
 	limits := loads.Limits{
 		For: []core.Ms{4 * hour, 6 * hour, 6 * hour, 50 * hour}, Stars: []int{1, 1, 2, 3, 8, 8}, Quota: productionBytes,
 		Streams: 600, Slots: 8000, Records: 16_000, Bytes: 20e9, RecordBytes: 8 << 20,
 	}
-	loads.ForEach(t, limits, []uint64{251, 276}, func(t *testing.T, load *loads.Load) { runFleet(t, load, productionShards) })
+	loads.ForEach(t, limits, []uint64{6, 251, 276}, func(t *testing.T, load *loads.Load) { runFleet(t, load, productionShards) })
 }
 
 func TestChainsAreRewrittenSideBySide(t *testing.T) {

@@ -2,6 +2,7 @@ package weeks
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -172,17 +173,21 @@ func (f *fleet) createStream(s *loads.Stream) {
 	})
 }
 
-// appendRecords has each star write one slot.
+// appendRecords has each star write one slot, with its large chunks first.
 func (f *fleet) appendRecords(step *loads.Step) {
 	const commandBytes = 20
-	now, bytes := f.sim.Now(), max(step.RecordBytes, commandBytes)
-	chunk := serve.AppendChunk{Count: 1, CRC: world.BlobCRC(world.Zeros, 0, bytes), Len: bytes, Blob: world.Zeros, Oldest: now, Newest: now}
+	chunk := serve.AppendChunk{Count: 1, Blob: world.Zeros, Oldest: f.sim.Now(), Newest: f.sim.Now()}
 	byStar := make([][]serve.AppendChunk, len(f.stars))
+	slices.SortStableFunc(step.Streams, func(a, b *loads.Stream) int { return int(b.RecordBytes - a.RecordBytes) })
 	for _, s := range step.Streams {
-		chunk.Stream = s.ID
+		bytes := s.RecordBytes
 		if step.Verb == loads.Trim {
-			chunk.Orders = []serve.Order{{Trim: s.TrimPoint()}}
+			bytes, chunk.Orders = commandBytes, []serve.Order{{Trim: s.TrimPoint()}}
 		}
+		if bytes != chunk.Len {
+			chunk.Len, chunk.CRC = bytes, world.BlobCRC(world.Zeros, 0, bytes)
+		}
+		chunk.Stream = s.ID
 		byStar[s.Star] = append(byStar[s.Star], chunk)
 	}
 	for star, chunks := range byStar {
