@@ -239,8 +239,7 @@ func TestSettleRewriteBelowTheWatermark(t *testing.T) {
 
 // SR16: members settle MemberWidth abreast, and no more.
 //
-// Spec SR16: Streams are rewritten 8 at a time (`--auditor-member-parallel`), and more of them if the
-// metastore needs room
+// Spec SR16: Streams are rewritten 8 at a time (`--auditor-member-parallel`), and quiet ones 64 at a time
 func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 	const width, large = 2, 1 << 10 / recordSize
 	for name, c := range map[string]struct {

@@ -48,7 +48,7 @@ func TestRatesOfAChain(t *testing.T) {
 		work, wanted float64 // the latter a second
 	}{
 		"MB of large chunks": {bulk, 24 * 28 * 0.3, 100},
-		"quiet streams":    {small, 640, 150},
+		"quiet streams":      {small, 640, 150},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
