@@ -29,6 +29,7 @@ const (
 	release6 = novabin.Guard
 	release7 = novabin.Undo
 	release8 = novabin.Tenants
+	release9 = novabin.Workers
 )
 
 func must(t *testing.T, err error) {

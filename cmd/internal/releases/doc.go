@@ -11,11 +11,11 @@
 // backups, and judge its journal and the records. The flags, routes and metrics of the last release
 // are text files in testdata, and .ci/api compares its Go API. make compat runs these checks.
 //
-// Only nightly tests run old binaries, which they build from the git history. Here release 0.1 uses its
-// migrated directory. In scenarios/soak, a loaded fleet of each release from 0.2 on is rolled forward,
-// back and forward.
+// Tests build old binaries from the git history. Here release 0.1 uses its migrated directory. In scenarios/soak,
+// a loaded fleet is rolled forward, back and forward: of the last release in each push, and of each from 0.2 on in make soak.
 //
-// For a new release, name its commit in internal/testkit/novabin and .ci/api, add it to the lists here, and run:
+// For a new release, name its commit in internal/testkit/novabin and .ci/api, add it to the lists here, add the
+// one before it to TestRollingUpgrade, and run:
 //
 //	go test ./cmd/internal/releases -run 'TestWriteFixtures/(COMMIT|interfaces)' -write-fixtures
 package releases
