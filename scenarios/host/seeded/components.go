@@ -72,10 +72,11 @@ func (s *search) checkComponent(ctx context.Context, cases components.Cases) err
 		flags = " OVERLAY=" + s.overlay
 	}
 	var err error
+	count := cases.Count
 	if s.twice {
 		verdict, err = "passed twice, with the same calls", s.compareRuns(ctx, cases)
 	} else {
-		_, err = s.runCases(ctx, cases)
+		cases, count, err = s.runWithinTime(ctx, cases)
 	}
 	var failed *failedRun
 	switch {
@@ -89,7 +90,7 @@ func (s *search) checkComponent(ctx context.Context, cases components.Cases) err
 	case err != nil:
 		return fmt.Errorf("a seed must decide its run: %w\n\t%s TWICE=1%s", err, cases.Command(), flags)
 	}
-	fmt.Printf("ok  \t%s\t%d cases %s (%.1f s)\n", cases.Test, cases.Count, verdict, time.Since(began).Seconds())
+	fmt.Printf("ok  \t%s\t%d cases %s (%.1f s)\n", cases.Test, count, verdict, time.Since(began).Seconds())
 	return nil
 }
 
@@ -103,8 +104,29 @@ func shorten(output string) string {
 	return strings.Join(lines, "\n")
 }
 
-// runCases returns the output of a process, or a failedRun.
-func (s *search) runCases(ctx context.Context, cases components.Cases, flags ...string) (string, error) {
+// runWithinTime runs the cases, or as many as -each allows, judged by the first few. It returns those of its last
+// process, and how many have run in all.
+func (s *search) runWithinTime(ctx context.Context, all components.Cases) (last components.Cases, count uint64, err error) {
+	const sample = 20
+	last = all
+	if s.each > 0 {
+		last.Count = min(sample, all.Count)
+	}
+	_, used, err := s.runCases(ctx, last)
+	if err != nil || last.Count == all.Count {
+		return last, last.Count, err
+	}
+	count = min(all.Count, uint64(sample*s.each/max(used, time.Millisecond)))
+	if count <= sample {
+		return last, sample, nil
+	}
+	last.First, last.Count = all.First+sample*sample, count-sample // The distance between rapid's seeds grows by one with each case.
+	_, _, err = s.runCases(ctx, last)
+	return last, count, err
+}
+
+// runCases returns the output of a process and its processor time, or a failedRun.
+func (s *search) runCases(ctx context.Context, cases components.Cases, flags ...string) (string, time.Duration, error) {
 	flags = append(flags, "-test.v", fmt.Sprintf("-test.timeout=%ds", 600+5*cases.Count))
 	cmd := exec.CommandContext(ctx, cases.Test.Binary(s.binary), append(cases.Args(), flags...)...)
 	cmd.Dir = s.scratch
@@ -115,9 +137,9 @@ func (s *search) runCases(ctx context.Context, cases components.Cases, flags ...
 		err = errors.New("the test has not run all its cases")
 	}
 	if err != nil {
-		return "", &failedRun{err, output}
+		return "", 0, &failedRun{err, output}
 	}
-	return output, nil
+	return output, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), nil
 }
 
 // compareRuns runs the cases in two processes. It then runs the last alone, as the command of its failure would.
@@ -125,7 +147,7 @@ func (s *search) compareRuns(ctx context.Context, cases components.Cases) error 
 	traces := map[uint64]string{} // by seed
 	last := components.Cases{Test: cases.Test, Count: 1}
 	for _, run := range []*components.Cases{&cases, &cases, &last} {
-		output, err := s.runCases(ctx, *run, "-rapid.log")
+		output, _, err := s.runCases(ctx, *run, "-rapid.log")
 		if err != nil {
 			return err
 		}
