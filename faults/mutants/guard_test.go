@@ -30,7 +30,7 @@ func checkGuard(t *testing.T, builds *Builds, results []Result) {
 		}
 	}
 	t.Logf("the guard objects to %d of %d mutants, and misses %v", all-len(missed), all, missed)
-	if *only == "" && (all == 0 || 10*len(missed) > all) {
+	if *only == "" && *sliceCount == 1 && (all == 0 || 10*len(missed) > all) {
 		t.Error("it must object to nine in ten")
 	}
 }

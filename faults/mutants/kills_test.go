@@ -3,6 +3,7 @@ package mutants
 import (
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"os"
 	"path/filepath"
@@ -19,8 +20,10 @@ import (
 )
 
 var (
-	rewrite = flag.Bool("rewrite", false, "write the seeds that kill the mutants into faults/kills.txt and faults/planted")
-	only    = flag.String("only", "", "run only the mutants whose names match this regular expression")
+	rewrite    = flag.Bool("rewrite", false, "write the seeds that kill the mutants into faults/kills.txt and faults/planted")
+	only       = flag.String("only", "", "run only the mutants whose names match this regular expression")
+	slice      = flag.Uint("slice", 0, "run only this one of the -slices, from 0")
+	sliceCount = flag.Uint("slices", 1, "into how many slices the mutants are divided")
 )
 
 // Every mutant is killed by each check that it names. For seeds, kills.txt says which one
@@ -90,9 +93,12 @@ func loadAll(t *testing.T) (root string, bugs []Planted) {
 	return root, bugs
 }
 
-func isSelected(bug Planted) bool { return regexp.MustCompile(*only).MatchString(bug.Name) }
+func isSelected(bug Planted) bool {
+	hash := uint(crc32.ChecksumIEEE([]byte(bug.Name)))
+	return hash%*sliceCount == *slice && regexp.MustCompile(*only).MatchString(bug.Name)
+}
 
-// forSelected calls do for each mutant that -only selects, on all cores.
+// forSelected calls do for each mutant that the flags select, on all cores.
 func forSelected(bugs []Planted, do func(i int, bug *Planted)) {
 	next := make(chan int)
 	var lanes sync.WaitGroup
