@@ -21,7 +21,7 @@ jobs:
     container:
       # .ci/run installs Debian's packages as root. Seeded runs would otherwise download this release of Go.
       image: golang:1.26.8-bookworm
-      options: --init --shm-size 1g --privileged # The nightly tests mount disks and make network namespaces.
+      options: --init --shm-size 1g --privileged # The soak tests mount disks and make network namespaces.
     steps:
       - uses: actions/checkout@v5
         with:
@@ -35,17 +35,28 @@ jobs:
             ~/.cache
             /go/pkg/mod
           key: ci-${{ hashFiles('go.sum', '.ci/lint') }}
-      - uses: mamba-org/setup-micromamba@v2 # It installs nginx and SeaweedFS.
+      - uses: mamba-org/setup-micromamba@v2 # It installs proxies and SeaweedFS.
       - if: github.event_name == 'schedule'
         uses: actions/cache/restore@v4
         with:
-          path: ~/.cache/go-build/fuzz
-          key: corpus-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: corpus-
+          path: |
+            ~/.cache/go-build/fuzz
+            .nova/soak
+          key: soak-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: soak-
       - run: git config --global --add safe.directory '*' # The checkout belongs to the runner's user.
-      - run: .ci/run ${{ github.event_name == 'schedule' && 'nightly' || '' }}
+      - run: ${{ github.event_name == 'schedule' && 'make soak FOR=4h' || '.ci/run' }}
+        timeout-minutes: 345 # Leaves time to save the round.
       - if: always() && github.event_name == 'schedule'
         uses: actions/cache/save@v4
         with:
-          path: ~/.cache/go-build/fuzz
-          key: corpus-${{ github.run_id }}-${{ github.run_attempt }}
+          path: |
+            ~/.cache/go-build/fuzz
+            .nova/soak
+          key: soak-${{ github.run_id }}-${{ github.run_attempt }}
+      - if: failure() && github.event_name == 'schedule'
+        uses: actions/upload-artifact@v4
+        with:
+          name: soak
+          path: .nova/soak
+          include-hidden-files: true

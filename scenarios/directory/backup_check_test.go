@@ -206,7 +206,7 @@ func TestACopyThatFillsItsDisk(t *testing.T) {
 }
 
 func TestACopyByAnEarlierReleaseGoesOn(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	r := newRig(t)
 	current := r.nova
 	r.nova = novabin.Release(t, novabin.Guard) // the first with nova backup copy

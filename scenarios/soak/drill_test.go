@@ -66,7 +66,7 @@ func (c *trio) restartInTurn() {
 // Three servers behind each balancer of the manual are restarted in turn, and then scaled to one. No
 // client sees an error or a duplicate, and the plain one repeats no append.
 func TestDrill(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	t.Run("haproxy", func(t *testing.T) { drill(t, (*fleet.Fleet).HAProxy) })
 	t.Run("nginx", func(t *testing.T) { drill(t, (*fleet.Fleet).Nginx) })
 }

@@ -42,9 +42,9 @@ func TestPostgresPeerAddressLeadsToAnotherCluster(t *testing.T) {
 	tier.Tools(t)
 	t.Parallel()
 	t.Run("this release", func(t *testing.T) { forwardToAnotherCluster(t, "") })
-	t.Run("the last release", func(t *testing.T) {
-		forwardToAnotherCluster(t, novabin.Release(t, novabin.Postgres))
-	})
+	if tier.Selected("soak") {
+		t.Run("an earlier release", func(t *testing.T) { forwardToAnotherCluster(t, novabin.Release(t, novabin.Postgres)) })
+	}
 }
 
 // forwardToAnotherCluster runs the other cluster with a release; "": with today's binary.

@@ -11,15 +11,21 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// Two stars and two auditors of each release are rolled forward, back and forward, and switched.
+// Two stars and two auditors of each older release are rolled forward, back and forward, and switched.
 // Meanwhile clients append, and create, trim, configure and delete streams.
 func TestRollingUpgrade(t *testing.T) {
 	tier.Soak(t)
 	t.Run(novabin.Format1, func(t *testing.T) { rollAndSwitch(t, novabin.Format1, "format 3: upgrade nova") })
 	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3") })
-	for _, release := range []string{novabin.Format3, novabin.Postgres, novabin.Directory, novabin.Guard, novabin.Undo, novabin.Tenants, novabin.Workers} {
+	for _, release := range []string{novabin.Format3, novabin.Postgres, novabin.Directory, novabin.Guard, novabin.Undo, novabin.Tenants} {
 		t.Run(release, func(t *testing.T) { rollAndSwitch(t, release, "") })
 	}
+}
+
+func TestRollingUpgradeFromTheLastRelease(t *testing.T) {
+	tier.Tools(t)
+	t.Parallel()
+	rollAndSwitch(t, novabin.Latest, "")
 }
 
 // rollAndSwitch ends with the old release being refused, with a notice. Without one, the release

@@ -36,7 +36,8 @@ func searchOnce(w *SmallWorld) *Result {
 }
 
 // Every world is searched completely, no law breaks, and the number of states is the same as
-// before. A change of a machine that changes none of its orders changes no count.
+// before. A change of a machine that changes none of its orders changes no count. The largest
+// worlds are left to make soak.
 //
 // Spec I4: Small worlds are searched in every order of effects, cuts, lost and late requests and
 // time; the count of states is asserted; every duty and every row of the crash table is in one
@@ -45,6 +46,9 @@ func TestWorlds(t *testing.T) {
 	found := map[string]int{}
 	for _, w := range Worlds() {
 		found[w.Name] = w.States // -run may leave it out.
+		if w.States > 1_000_000 && !tier.Selected("soak") {
+			continue
+		}
 		t.Run(w.Name, func(t *testing.T) {
 			r := searchOnce(w)
 			if r.Breach != nil {
@@ -204,7 +208,7 @@ func hastyAuditor() Actor {
 //
 // Spec I4.
 func TestWorldsCoverTheDutiesAndTheCrashTable(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	points, marks, queues := map[string]bool{}, map[string]bool{}, map[keys.Queue]bool{}
 	for _, w := range Worlds() {
 		for i := range w.Actors {

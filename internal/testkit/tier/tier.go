@@ -35,7 +35,8 @@ func Tools(t *testing.T) { t.Helper(); require(t, "tools", false) }
 // Soak marks a test that takes too long for a push. It may need all that Tools does, and root.
 func Soak(t *testing.T) { t.Helper(); require(t, "soak", false) }
 
-// Selected reports whether a tier was asked for, by its name or by "all".
+// Selected reports whether a tier was asked for, by its name or by "all". If a test itself asks for "soak",
+// it has a long form, which make soak runs.
 func Selected(tier string) bool { return selected() == tier || selected() == "all" }
 
 // selected removes the variable, so that it does not skip the tests that a test runs in other processes.

@@ -25,7 +25,7 @@ import (
 const azureAccount, azureKey = "nova", "bm90IGEgc2VjcmV0"
 
 func TestEmulators(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	t.Setenv("AZURE_STORAGE_ACCOUNT", azureAccount)
 	t.Setenv("AZURE_STORAGE_KEY", azureKey)
 	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", "")

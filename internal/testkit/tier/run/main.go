@@ -1,10 +1,13 @@
-// Run runs the tests of one tier, from the root of the module:
+// Run runs the tests of one tier, or a round of make soak, from the root of the module:
 //
-//	go run ./internal/testkit/tier/run TIER [FLAGS OF GO TEST]
+//	go run ./internal/testkit/tier/run TIER [-properties] [FLAGS OF GO TEST]
+//	go run ./internal/testkit/tier/run soak [-for DURATION] [-only REGEXP] [-dir FOLDER]
 //
-// It builds only the packages that have such tests, and with -race only those that start goroutines. It
-// ends with the command that repeats each failure. If NOVA_TEST_TIMES names a file, each test's time is
-// appended to it.
+// It builds only the packages that have such tests, and with -race only the concurrent ones. -properties
+// selects the tests that use rapid, except those of components. It ends with the command that repeats each failure.
+//
+// If NOVA_TEST_TIMES names a file, each test's time is appended to it. If NOVA_TEST_BINARIES names a folder, the
+// test binaries are kept there, so that the next tier does not link them again.
 package main
 
 import (
@@ -16,6 +19,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"nova/internal/testkit/tier"
@@ -32,25 +36,62 @@ func main() {
 }
 
 func run(args []string) error {
-	if len(args) == 0 {
+	switch {
+	case len(args) == 0:
 		return errors.New("give a tier, such as quick: see internal/testkit/tier")
+	case args[0] == "soak":
+		return soak(args[1:], os.Stdout)
 	}
-	name, flags := args[0], args[1:]
-	race := slices.Contains(flags, "-race")
-	dirs, names, err := choose(name, race)
+	flags := slices.DeleteFunc(slices.Clone(args[1:]), func(flag string) bool { return flag == "-properties" })
+	return filter{args[0], slices.Contains(args, "-race"), slices.Contains(args, "-properties")}.run(flags)
+}
+
+// filter selects tests.
+type filter struct {
+	tier             string
+	race, properties bool
+}
+
+func (f filter) run(flags []string) error {
+	groups, names, err := f.choose()
 	if err != nil {
 		return err
 	}
-	if name != "quick" { // The other tiers skip themselves, but quick tests do not.
-		flags = append([]string{"-run", "^(" + strings.Join(names, "|") + ")$"}, flags...)
+	r := report{out: os.Stdout, repeat: tier.Variable + "=" + f.tier + " go test -count 1"}
+	for _, variable := range []string{"RAPID_CHECKS", "RAPID_SEED"} {
+		if value := os.Getenv(variable); value != "" {
+			r.repeat = variable + "=" + value + " " + r.repeat
+		}
 	}
-	if race {
+	var own []string
+	if f.tier != "quick" || f.properties { // The other tiers skip themselves, but quick tests do not.
+		own = []string{"-run", "^(" + strings.Join(names, "|") + ")$"}
+	}
+	if f.race {
 		// The detector can abort if two threads fire timers of one bubble (go.dev/issue/78156). It finds races by the
 		// order of events, and needs no second thread for that.
-		flags = append([]string{"-cpu", "1"}, flags...)
+		own = append(own, "-cpu", "1")
+		r.repeat += " -race -cpu 1"
 	}
-	cmd := exec.Command("go", slices.Concat([]string{"test", "-json"}, dirs, flags)...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), tier.Variable+"="+name), os.Stderr
+	for _, folder := range slices.Sorted(maps.Keys(groups)) {
+		var keep []string
+		if folder != "" {
+			keep = []string{"-ldflags=-s -w", "-o", folder + "/"}
+		}
+		err = errors.Join(err, f.goTest(&r, slices.Concat(keep, groups[folder], own, flags)))
+	}
+	if err = errors.Join(err, r.saveTimes(os.Getenv("NOVA_TEST_TIMES"))); err != nil {
+		return fmt.Errorf("the %s tests have FAILED (%w). To repeat:\n  %s", f.tier, err, strings.Join(r.failures, "\n  "))
+	}
+	if r.passed == 0 {
+		return fmt.Errorf("no %s test has run with the flags %q", f.tier, flags)
+	}
+	return nil
+}
+
+func (f filter) goTest(r *report, args []string) error {
+	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), tier.Variable+"="+f.tier), os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
@@ -58,42 +99,41 @@ func run(args []string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	r := report{out: os.Stdout, repeat: tier.Variable + "=" + name + " go test -count 1"}
-	if seed := os.Getenv("RAPID_SEED"); seed != "" {
-		r.repeat = "RAPID_SEED=" + seed + " " + r.repeat
-	}
-	if race {
-		r.repeat += " -race -cpu 1"
-	}
-	if err = errors.Join(r.read(events), cmd.Wait(), r.saveTimes(os.Getenv("NOVA_TEST_TIMES"))); err != nil {
-		return fmt.Errorf("the %s tests have FAILED (%w). To repeat:\n  %s", name, err, strings.Join(r.failures, "\n  "))
-	}
-	if r.passed == 0 {
-		return fmt.Errorf("no %s test has run with the flags %q", name, args[1:])
-	}
-	return nil
+	return errors.Join(r.read(events), cmd.Wait())
 }
 
-// choose returns the directories that have tests of a tier, and the names of these tests.
-func choose(tier string, race bool) (dirs, names []string, err error) {
+// choose returns the directories that have selected tests, and the names of these tests. The directories are
+// grouped by the folder that keeps their binaries, which is "" if they are not kept.
+func (f filter) choose() (groups map[string][]string, names []string, err error) {
 	namesIn, concurrent := map[string][]string{}, map[string]bool{}
 	err = walk(".", func(path string, file *ast.File) {
-		if !strings.HasSuffix(path, "_test.go") && startsGoroutines(file) {
-			concurrent["./"+filepath.ToSlash(filepath.Dir(path))] = true
+		if f.race && isConcurrent(path, file) {
+			concurrent[dirOf(path)] = true
 		}
 		for _, t := range testsOf(path, file) {
-			if t.tier == tier && (t.dir != seededDir || tier != "computing") {
-				namesIn[t.dir] = append(namesIn[t.dir], t.name)
+			selected := namesIn[t.dir]
+			isSeeded := t.dir == seededDir && t.tier == "computing"
+			if t.tier == f.tier && !isSeeded && (t.isProperty || !f.properties) {
+				selected = append(selected, t.name)
 			}
+			namesIn[t.dir] = selected
 		}
 	})
+	groups = map[string][]string{}
+	namesakes := map[string]int{} // Go names a binary after the last part of its directory, which a few share.
 	for _, dir := range slices.Sorted(maps.Keys(namesIn)) {
-		if !race || concurrent[dir] {
-			dirs, names = append(dirs, dir), append(names, namesIn[dir]...)
+		namesakes[filepath.Base(dir)]++
+		if len(namesIn[dir]) == 0 || (f.race && !concurrent[dir]) {
+			continue
 		}
+		folder := ""
+		if kept := os.Getenv("NOVA_TEST_BINARIES"); kept != "" && !f.race {
+			folder = filepath.Join(kept, strconv.Itoa(namesakes[filepath.Base(dir)]))
+		}
+		groups[folder], names = append(groups[folder], dir), append(names, namesIn[dir]...)
 	}
-	if err == nil && len(dirs) == 0 {
-		err = fmt.Errorf("no test has the tier %q: see internal/testkit/tier", tier)
+	if err == nil && len(names) == 0 {
+		err = fmt.Errorf("no test has the tier %q: see internal/testkit/tier", f.tier)
 	}
-	return dirs, names, err
+	return groups, names, err
 }

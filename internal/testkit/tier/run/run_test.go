@@ -16,10 +16,10 @@ import (
 var byHand = []string{
 	"cmd/internal/releases/write_test.go", // It writes the fixtures of a new release.
 	"scenarios/directory/lite_test.go",    // It needs another project's server.
-	"scenarios/conformance_test.go",       // It needs a store, which make soak-seaweed gives it every night.
+	"scenarios/conformance_test.go",       // It needs a store, which scenarios/seaweed.sh gives it in make soak.
 }
 
-// A test belongs to a job if CI runs its tier, and nothing but its tier switches it on.
+// A test belongs to a job if a push or make soak runs its tier, and nothing but its tier switches it on.
 func TestEveryTestBelongsToAJob(t *testing.T) {
 	tier.Long(t)
 	t.Chdir("../../../..")
@@ -27,7 +27,11 @@ func TestEveryTestBelongsToAJob(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	jobs := map[string]bool{}
+	if _, err := listJobs(1); err != nil {
+		t.Error(err)
+	}
+	jobs := map[string]bool{"soak": true, "mutants": true} // TestARoundFindsItsTests shows that.
+	jobs["quick"] = strings.Contains(string(script), "\nstep make test\n")
 	for _, m := range regexp.MustCompile(`(?m)^\s*(?:step|whole) make test-(\w+)`).FindAllSubmatch(script, -1) {
 		jobs[string(m[1])] = true
 	}

@@ -22,14 +22,15 @@ func TestEveryStepSelectsATest(t *testing.T) {
 	if err := walk(".", func(path string, file *ast.File) { tests = append(tests, testsOf(path, file)...) }); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{"Makefile", ".ci/search", ".ci/regenerate"} {
+	for _, path := range []string{"Makefile", ".ci/search", ".ci/regenerate", tableFile} {
 		script, err := os.ReadFile(path)
 		commands := selection.FindAllStringSubmatch(strings.ReplaceAll(string(script), "$$", "$"), -1)
 		if err != nil || len(commands) == 0 {
 			t.Fatalf("%s has no command that selects tests: %v", path, err)
 		}
 		for _, command := range commands {
-			for pattern := range strings.SplitSeq(command[2], "|") {
+			patterns, _, _ := strings.Cut(command[2], "/") // The rest selects subtests.
+			for pattern := range strings.SplitSeq(patterns, "|") {
 				name, dirs := regexp.MustCompile(pattern), strings.Fields(command[1])
 				isSelected := func(x test) bool { return slices.Contains(dirs, x.dir) && name.MatchString(x.name) }
 				if pattern != "^$" && !slices.ContainsFunc(tests, isSelected) { // Benchmarks select none on purpose.
@@ -40,14 +41,20 @@ func TestEveryStepSelectsATest(t *testing.T) {
 	}
 }
 
-// .ci/search finds the tests that use rapid by this rule.
+// make search finds properties by this rule, and make soak the long forms of tests.
 func TestRapidIsCalledByATestOrItsNamesake(t *testing.T) {
 	tier.Long(t)
 	err := walk("../../../..", func(path string, file *ast.File) {
+		tests := testsOf(path, file)
 		for _, decl := range file.Decls {
 			f, ok := decl.(*ast.FuncDecl)
-			if !ok || slices.ContainsFunc(testsOf(path, file), func(x test) bool { return x.name == "T"+f.Name.Name[1:] }) {
+			if !ok || slices.ContainsFunc(tests, func(x test) bool { return x.name == "T"+f.Name.Name[1:] }) {
 				continue
+			}
+			var helper test
+			helper.inspect(f)
+			if helper.hasLongForm {
+				t.Errorf("%s: make soak would miss %s: ask for the tier in TestX, or in its helper testX", path, f.Name.Name)
 			}
 			for n := range ast.Preorder(f) {
 				if receiver, method := callOf(n); receiver == "rapid" && strings.HasSuffix(method, "Check") {
