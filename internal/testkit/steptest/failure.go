@@ -47,8 +47,11 @@ func (c *Case) Fatal(args ...any) {
 
 func (c *Case) violate(rule, message string) {
 	c.Helper()
-	c.violation.CompareAndSwap(nil, &violation{rule, address.ReplaceAllString(message, "0x…")})
+	isFirst := c.violation.CompareAndSwap(nil, &violation{rule, address.ReplaceAllString(message, "0x…")})
 	c.T.Error(message)
+	if tail := c.logTail.String(); isFirst && tail != "" {
+		c.Logf("the log of the code under test ends with:\n%s", tail)
+	}
 }
 
 // failOnPanic is deferred in a client, whose panic would end the process before the case is shrunk. The client may

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -19,7 +20,11 @@ func TestAFailureShrinksAndBeginsWithItsFirstViolation(t *testing.T) {
 		rapid.Check(t, Property(func(c *Case) {
 			count := new(int)
 			c.Step("idle", 5, func() {})
-			c.Step("count", 1, func() { *count++ })
+			c.WaitingStep("count", 1, func() {
+				time.Sleep(time.Second)
+				*count++
+				c.Logger().Info("counted")
+			})
 			c.Run(func() {
 				if *count == 2 {
 					c.Errorf("the count must stay below 2: %p", count)
@@ -35,5 +40,8 @@ func TestAFailureShrinksAndBeginsWithItsFirstViolation(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "tests: the count must stay") || strings.Count(string(out), "draw action") != 2 {
 		t.Errorf("want the first violation after two steps, got %v:\n%s", err, out)
+	}
+	if !strings.Contains(string(out), "time=2s level=INFO msg=counted") {
+		t.Errorf("want the component's log with simulated times, got:\n%s", out)
 	}
 }

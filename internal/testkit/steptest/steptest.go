@@ -1,7 +1,8 @@
 // Package steptest runs one component through steps that rapid draws, in simulated time. Only tests use it.
 //
 // A test gives the component neighbours in memory, which answer through Call. It adds its steps, and calls
-// Run with its invariants. An invariant must hold in every order of goroutines.
+// Run with its invariants. An invariant must hold in every order of goroutines. A Watch and a Coverage add the
+// rules that hold for every component.
 //
 // A case also draws that order, its schedule. Under the runtime that make components builds, the seed thus decides
 // the whole run. With plain go test and the race detector the seed gives the same draws, but Go chooses the order.
@@ -11,8 +12,10 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing/synctest"
@@ -29,7 +32,13 @@ type Case struct {
 	*rapid.T
 	sync.Mutex
 	Latency time.Duration // of a call, each way; set it before the first
+	Steps   int           // that Run draws on average, if fewer than 90
 
+	began     time.Time
+	schedule  uint64
+	logTail   logTail
+	afterStep []func()
+	calls     atomic.Int64 // to neighbours
 	actions   map[string]func(*rapid.T)
 	clients   atomic.Int64 // that have not returned
 	faults    []*fault
@@ -73,8 +82,10 @@ func (c *Case) runInBubble(test func(*Case)) {
 			_ = recover()
 		}
 	}()
-	seedBubble(rapid.Uint64().Draw(c.T, "schedule"))
+	c.schedule = rapid.Uint64().Draw(c.T, "schedule")
+	seedBubble(c.schedule)
 	rapid.SyncTest(c.T, func(*rapid.T) {
+		c.began = time.Now()
 		c.Cleanup(func() {
 			time.Sleep(time.Hour)
 			synctest.Wait()
@@ -89,6 +100,7 @@ func (c *Case) runInBubble(test func(*Case)) {
 // Trace logs a call to a neighbour under -rapid.log, by which make components TWICE=1 compares two runs. Call
 // does so itself.
 func (c *Case) Trace(call string) {
+	c.calls.Add(1)
 	if c.traced {
 		c.Log("call:", call)
 	}
@@ -97,6 +109,11 @@ func (c *Case) Trace(call string) {
 // Pick draws one of some values. It shrinks toward the first.
 func Pick[V any](c *Case, label string, values ...V) V {
 	return rapid.SampledFrom(values).Draw(c.T, label)
+}
+
+// OneOf calls one of some functions. It draws the name, which the log can show.
+func (c *Case) OneOf(label string, choices map[string]func()) {
+	choices[Pick(c, label, slices.Sorted(maps.Keys(choices))...)]()
 }
 
 // Below draws a number in [0, n).
@@ -111,6 +128,14 @@ func (c *Case) Locked(do func()) {
 
 // Step adds a step, which is drawn about in proportion to its weight. Earlier steps are a little more likely.
 func (c *Case) Step(name string, weight int, do func()) { c.add(name, weight, func() { c.Locked(do) }) }
+
+// WaitingStep adds a step that may wait, and so runs without the mutex.
+func (c *Case) WaitingStep(name string, weight int, do func()) {
+	c.add(name, weight, func() {
+		do()
+		c.Logf("the step ends")
+	})
+}
 
 // Pauses adds the step in which time passes.
 func (c *Case) Pauses(weight int, lengths ...time.Duration) {
@@ -149,6 +174,14 @@ func (c *Case) Run(invariants func()) {
 		c.ageFaults(1)
 		synctest.Wait()
 		c.Locked(invariants)
+		for _, check := range c.afterStep {
+			check()
+		}
+	}
+	if c.Steps > 0 {
+		steps := flag.Lookup("rapid.steps").Value // Rapid has no other setting for it. Numbers are always valid.
+		defer func(usual string) { _ = steps.Set(usual) }(steps.String())
+		_ = steps.Set(fmt.Sprint(c.Steps / 3))
 	}
 	for range 3 { // A single sequence is often very short.
 		c.Repeat(c.actions)

@@ -1,0 +1,5 @@
+//go:build race
+
+package steptest
+
+func init() { raceDetector = true }
