@@ -1,5 +1,5 @@
 // Package vfs is what prod/dirstore needs of its machine. In production that is the operating system,
-// and in seeds package memfs.
+// and in seeds package memfs. A worker's positions use a part of it.
 package vfs
 
 import (

@@ -3,7 +3,6 @@ package client_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -86,7 +85,7 @@ func (cl *cluster) useStores(objects map[string]string) {
 
 func (cl *cluster) config() daemon.Config {
 	return daemon.Config{
-		Meta: cl.meta.Meta, Dials: cl.meta.Dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
+		Meta: cl.meta.Meta, Dials: cl.meta.Dials, Log: cl.Logger(), Unprobed: true,
 		S3: s3store.Config{Backend: cl.bucket}, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 	}
 }
@@ -115,7 +114,9 @@ func (cl *cluster) startAll() {
 
 func (cl *cluster) start(name string) {
 	ctx, cancel := context.WithCancel(cl.Context())
-	on, err := daemon.Open(ctx, cl.config())
+	config := cl.config()
+	config.Log = config.Log.With("server", name)
+	on, err := daemon.Open(ctx, config)
 	cl.must(err)
 	cl.lives++
 	id, parts, peers := fmt.Sprint(name, cl.lives), wiring.New(on.Log), front.StarTransport(nil).(*http.Transport)

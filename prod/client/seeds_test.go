@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -16,31 +14,42 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/memfs"
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
 
-// A worker crashes, stalls, loses answers and changes its token, beside appends, trims, deletions, new streams of old
+// A worker is killed, loses power, stalls, loses answers and changes its token, beside appends, trims, deletions, new streams of old
 // names, failovers, restores, and restores of copies. It gets every record that survives, in order, and is told of
 // every other. It repeats no record that it has saved, unless a copy was restored.
 func TestSeedsOfAWorker(t *testing.T) {
 	tier.Computing(t)
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
-		s := newSeed(c)
+		s := newSeed(c, coverage)
 		defer s.end()
-		steps := map[string]func(){
-			"append": s.append, "append again": s.append, "append and wait": func() { s.append(); s.pause() }, "await a round": s.pause,
-			"trim": s.trim, "delete": s.delete, "fail over": s.failOver, "start the servers": s.startAll,
-			"crash": s.crashWorker, "restart": s.restartWorker, "stall": s.stallWorker, "lose answers": s.loseAnswers,
-			"pry": s.pry, "spoil a row": s.damageRow, "restore": s.loseMetastore, "restore a copy": s.rollBack,
-		}
+		c.Steps = 12
+		c.WaitingStep("append", 2, s.append)
+		c.WaitingStep("append and wait", 1, func() { s.append(); s.pause() })
+		c.WaitingStep("await a round", 1, s.pause)
+		c.WaitingStep("crash", 1, s.crashWorker)
+		c.WaitingStep("delete", 1, s.delete)
+		c.WaitingStep("fail over", 1, s.failOver)
+		c.WaitingStep("lose answers", 1, s.loseAnswers)
+		c.WaitingStep("pry", 1, s.pry)
+		c.WaitingStep("restart", 1, s.restartWorker)
+		c.WaitingStep("restore", 1, s.loseMetastore)
+		c.WaitingStep("restore a copy", 1, s.rollBack)
+		c.WaitingStep("spoil a row", 1, s.damageRow)
+		c.WaitingStep("stall", 1, s.stallWorker)
+		c.WaitingStep("start the servers", 1, s.startAll)
+		c.WaitingStep("trim", 1, s.trim)
 		s.startWorker()
-		steps["append and wait"]()
-		for range 3 + c.Below("steps", 14) {
-			steps[steptest.Pick(c, "step", slices.Sorted(maps.Keys(steps))...)]()
-		}
+		s.append()
+		s.pause()
+		c.Run(func() {})
 		s.judgeEnd()
 	}))
 }
@@ -49,8 +58,9 @@ type seed struct {
 	*cluster
 	producer *client.Client
 	over     *http.Transport
-	folder   string
-	readers  []reader // of which the worker is one; all but the last see each stream below u/
+	coverage *steptest.Coverage
+	disk     *memfs.Disk // of the worker
+	readers  []reader    // of which the worker is one; all but the last see each stream below u/
 	worker   *worker
 
 	// The case's mutex guards the rest.
@@ -76,6 +86,7 @@ type modelStream struct {
 	first, end uint64
 	last       *modelRecord // that is no command
 	deleted    bool
+	vanished   bool // nobody has deleted it, but a restored copy lacks it
 }
 
 type modelRecord struct {
@@ -89,16 +100,14 @@ type modelRecord struct {
 // The name outside is beyond every reader's prefix or scope.
 var streamNames = []string{"u/a", "u/b", "u/a/ %\n?", "u/c", "outside"}
 
-func newSeed(c *steptest.Case) *seed {
+func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 	s := &seed{
 		cluster: newCluster(c), live: map[string]*modelStream{}, records: map[string]*modelRecord{},
 		listedTails: map[string]uint64{}, saved: map[streamKey]bool{}, toldGone: map[streamKey]bool{},
 	}
-	folder, err := os.MkdirTemp("", "positions")
-	s.must(err)
-	s.folder, s.over = folder, s.transport()
+	s.coverage, s.disk, s.over = coverage, memfs.New(1<<20), s.transport()
 	s.producer = s.client("", s.over)
-	_, err = s.producer.ConfigureBasin(c.Context(), client.DefaultBasin, s2.BasinPatch{CreateStreamOnRead: s2.To(true)})
+	_, err := s.producer.ConfigureBasin(c.Context(), client.DefaultBasin, s2.BasinPatch{CreateStreamOnRead: s2.To(true)})
 	s.must(err)
 	s.readers = []reader{
 		{prefix: "u/"},
@@ -116,10 +125,7 @@ func (s *seed) end() {
 	}
 	s.kill(serverNames...)
 	s.over.CloseIdleConnections()
-	s.must(os.RemoveAll(s.folder))
 }
-
-func (s *seed) positions() string { return filepath.Join(s.folder, "positions") }
 
 func (s *seed) client(token string, over http.RoundTripper) *client.Client {
 	c, err := client.New(strings.Join(serverNames, ","), client.Token(token), client.Over(over))
@@ -217,7 +223,7 @@ func (s *seed) rollBack() {
 		streams[name] = new(*m)
 	}
 	s.appendTo(name)
-	steptest.Pick(s.Case, "meanwhile", s.pause, s.append, s.trim, s.delete, s.stallWorker)()
+	s.OneOf("meanwhile", map[string]func(){"a pause": s.pause, "append": s.append, "trim": s.trim, "delete": s.delete, "stall": s.stallWorker})
 	s.pause()
 	stops := s.Below("the worker stops", 2) == 0
 	if stops {
@@ -227,7 +233,8 @@ func (s *seed) rollBack() {
 	time.Sleep(time.Second) // The worker takes what was on its way.
 	s.Locked(func() {
 		for _, m := range s.live {
-			m.deleted = m.deleted || streams[m.name] == nil || streams[m.name].id != m.id
+			m.vanished = streams[m.name] == nil || streams[m.name].id != m.id
+			m.deleted = m.vanished
 		}
 		s.live, s.all = streams, slices.AppendSeq(s.all, maps.Values(streams))
 		s.restored, s.rolledBack = true, true

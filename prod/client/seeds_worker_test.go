@@ -5,13 +5,16 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	"nova/internal/testkit/memfs"
 	"nova/internal/testkit/steptest"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -26,10 +29,19 @@ type worker struct {
 	ended  chan struct{}
 
 	// The case's mutex guards these.
-	buffered []*modelRecord
-	crashAt  string // "Handle", "Flush" or "the save"; "": it does not crash
-	crashed  bool
-	stalled  chan struct{} // Handle waits until it is closed; or nil
+	process       *memfs.Process
+	buffered      []*modelRecord
+	flushed       []*modelRecord // and not yet known to be saved
+	room, handled int            // records: at most between two flushes, and since the last
+	crash         crash
+	stalled       chan struct{} // Handle waits until it is closed; or nil
+}
+
+// crash is how the worker's process is going to end.
+type crash struct {
+	at   string     // "Handle", "Flush" or "a system call"; "": it does not crash
+	skip int        // so many of those pass first
+	cut  *rand.Rand // decides what a power cut leaves; nil: the process is killed
 }
 
 var errCrashed = errors.New("the worker has crashed")
@@ -41,27 +53,59 @@ func (s *seed) startWorkerAs(r reader) {
 	w := &worker{seed: s, reader: r, over: s.transport(), cancel: cancel, ended: make(chan struct{})}
 	s.worker = w
 	c := s.client(r.token, w)
+	options := client.Worker{
+		Basin: client.DefaultBasin, Prefix: r.prefix, Positions: "/nova-positions", Follow: steptest.Pick(s.Case, "follows", true, true, false),
+		Handle: func(stream s2.StreamTail, records []s2.SequencedRecord) error { return w.handle(ctx, stream, records) },
+		Flush:  w.flush, Report: w.report,
+	}
+	w.room = steptest.Pick(s.Case, "room", 0, 1, 3)
+	if w.room > 0 {
+		options.Room = func() int { return w.room - w.handled } // Only its own goroutine changes them.
+	}
+	steptest.Options(s.coverage, s.Case, &options, "Basin", "Positions")
 	go func() {
 		defer close(w.ended)
 		defer w.over.CloseIdleConnections()
 		for ctx.Err() == nil { // Its supervisor starts it again.
-			began, handle := time.Now(), func(stream s2.StreamTail, records []s2.SequencedRecord) error { return w.handle(ctx, stream, records) }
-			err := c.Work(ctx, client.Worker{
-				Basin: client.DefaultBasin, Prefix: r.prefix, Positions: s.positions(), Follow: true, Handle: handle, Flush: w.flush, Report: w.report,
-			})
-			s.Locked(func() {
-				s.Logf("the worker ends: %v", err)
-				failedToStart := time.Since(began) < time.Minute && strings.HasPrefix(err.Error(), "list the streams")
-				if ctx.Err() == nil && !w.crashed && !failedToStart {
-					s.Errorf("the worker ends with: %v", err)
-				}
-				if w.crashed {
-					w.crashAt, w.crashed, w.buffered = "", false, nil
-				}
-			})
-			time.Sleep(time.Second)
+			w.runProcess(ctx, c, options)
+			time.Sleep(3 * time.Second)
 		}
 	}()
+}
+
+func (w *worker) runProcess(ctx context.Context, c *client.Client, options client.Worker) {
+	process := w.disk.Start(func(memfs.Call, string) error {
+		w.Locked(func() { w.crashes("a system call") })
+		return nil
+	})
+	w.Locked(func() { w.process, w.buffered, w.flushed, w.handled = process, nil, nil, 0 })
+	began := time.Now()
+	err := c.WorkOn(ctx, process, options)
+	w.Lock()
+	defer w.Unlock()
+	w.noteSaved()
+	if err == nil && !options.Follow {
+		return
+	}
+	w.Logf("the worker ends: %v", err)
+	listFailed, readFailed := strings.HasPrefix(fmt.Sprint(err), "list the streams"), strings.Contains(fmt.Sprint(err), "could not be read")
+	mayGiveUp := listFailed && time.Since(began) < time.Minute
+	if !options.Follow {
+		mayGiveUp = listFailed || readFailed
+	}
+	if ctx.Err() == nil && !process.Ended() && !mayGiveUp {
+		w.Errorf("the worker ends with: %v", err)
+	}
+}
+
+// noteSaved is called, with the mutex held, when the worker has gone on after a flush.
+func (w *worker) noteSaved() {
+	if !w.process.Ended() {
+		for _, r := range w.flushed {
+			r.saved, w.saved[r.streamKey] = true, true
+		}
+	}
+	w.flushed = nil
 }
 
 func (s *seed) stopWorker() {
@@ -71,14 +115,21 @@ func (s *seed) stopWorker() {
 
 func (s *seed) restartWorker() {
 	s.stopWorker()
-	steptest.Pick(s.Case, "meanwhile", s.append, s.trim, s.delete, s.pause)()
+	s.OneOf("meanwhile", map[string]func(){"append": s.append, "trim": s.trim, "delete": s.delete, "pause": s.pause})
 	s.startWorker()
 }
 
 func (s *seed) crashWorker() {
-	at := steptest.Pick(s.Case, "at", "Flush", "Handle", "the save")
-	s.Locked(func() { s.worker.crashAt = at })
+	next := crash{at: steptest.Pick(s.Case, "at", "Flush", "Handle", "a system call")}
+	if next.at == "a system call" {
+		next.skip = s.Below("after calls", 16)
+	}
+	if cut := s.Below("power cut", 4); cut > 0 {
+		next.cut = rand.New(rand.NewPCG(uint64(cut), 0))
+	}
+	s.Locked(func() { s.worker.crash = next })
 	s.append()
+	s.pause()
 }
 
 func (s *seed) loseAnswers() {
@@ -107,13 +158,23 @@ func (w *worker) resume() (wasStalled bool) {
 func (w *worker) isFaulty() bool {
 	w.Lock()
 	defer w.Unlock()
-	return w.crashAt != ""
+	return w.crash.at != ""
 }
 
 // crashes is called with the mutex held.
 func (w *worker) crashes(at string) bool {
-	w.crashed = w.crashed || w.crashAt == at
-	return w.crashed
+	switch {
+	case w.crash.at != at:
+	case w.crash.skip > 0:
+		w.crash.skip--
+	default:
+		w.process.Kill()
+		if w.crash.cut != nil {
+			w.disk.Cut(w.crash.cut)
+		}
+		w.crash = crash{}
+	}
+	return w.process.Ended()
 }
 
 func (w *worker) handle(ctx context.Context, stream s2.StreamTail, records []s2.SequencedRecord) error {
@@ -129,8 +190,13 @@ func (w *worker) handle(ctx context.Context, stream s2.StreamTail, records []s2.
 	}
 	w.Lock()
 	defer w.Unlock()
+	w.noteSaved()
 	if w.crashes("Handle") {
 		return errCrashed
+	}
+	w.handled += len(records)
+	if w.room > 0 && w.handled > w.room {
+		w.Errorf("a batch must fit its room: %d records, at most %d", w.handled, w.room)
 	}
 	name := w.autoPrefix + stream.Name
 	w.Logf("the worker gets %d records of %q (%s) from %d", len(records), name, stream.ID, records[0].SeqNum)
@@ -158,20 +224,14 @@ func (w *worker) handle(ctx context.Context, stream s2.StreamTail, records []s2.
 func (w *worker) flush() error {
 	w.Lock()
 	defer w.Unlock()
-	if w.crashes("Flush") {
+	w.noteSaved()
+	if len(w.buffered) > 0 && w.crashes("Flush") {
 		return errCrashed
 	}
-	saves := !w.crashes("the save")
 	for _, r := range w.buffered {
 		r.out = true
-		if saves {
-			r.saved, w.saved[r.streamKey] = true, true
-		}
 	}
-	w.buffered = nil
-	if !saves {
-		return errCrashed
-	}
+	w.flushed, w.buffered, w.handled = w.buffered, nil, 0
 	return nil
 }
 
@@ -179,7 +239,7 @@ func (w *worker) flush() error {
 func (w *worker) report(n client.Notice) {
 	w.Lock()
 	defer w.Unlock()
-	if n.Kind != client.ListFailed {
+	if n.Kind != client.ListFailed && n.Kind != client.NoStreams {
 		w.Logf("the worker reports: %v", n)
 	}
 	some := func(holds func(*modelStream) bool) bool {
@@ -199,7 +259,12 @@ func (w *worker) report(n client.Notice) {
 		isTrue = false
 	case client.Unlisted, client.ReadFailed, client.ListFailed, client.NoStreams:
 	}
-	if !isTrue {
+	wasDeleted := strings.HasSuffix(n.Stream, "empty") || some(func(m *modelStream) bool { return m.deleted && !m.vanished })
+	isGap, isUnread := n.Kind == client.Trimmed && n.From > 0, n.Kind == client.Deleted && (n.From < n.To || !wasDeleted)
+	if (isGap || isUnread || n.Kind == client.Diverged) && !n.Missed {
+		w.Errorf("missed records must be marked as such: %v", n)
+	}
+	if !isTrue || (n.Restored && !w.restored) {
 		w.Errorf("the worker wrongly reports: %v", n)
 	}
 	if n.Kind == client.Deleted || n.Kind == client.Unlisted || n.Kind == client.Diverged {
@@ -228,6 +293,7 @@ func (w *worker) RoundTrip(r *http.Request) (*http.Response, error) {
 	if strings.HasSuffix(r.URL.Path, "/records") {
 		w.reads++
 	} else if json.Unmarshal(body, &page) == nil {
+		w.noteSaved()
 		w.judgeTails(page)
 	}
 	if w.answersLost > 0 {

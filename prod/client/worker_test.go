@@ -179,7 +179,7 @@ func TestAStreamThatFailsDelaysNoOther(t *testing.T) {
 			}
 			s.wantEvents(want...)
 			s.follow()
-			time.Sleep(time.Hour)
+			time.Sleep(time.Hour + time.Second) // No read is due then.
 			s.locked(func() { clear(s.reads) })
 			time.Sleep(10 * longest)
 			s.locked(func() {

@@ -180,6 +180,9 @@ func (d *Disk) survivor(n *node, random *rand.Rand, made map[*node]*node) *node 
 		if n.bytes != bytes && random.IntN(2) == 0 {
 			bytes = n.bytes[:random.IntN(len(n.bytes)+1)]
 		}
+		if len(bytes) < len(n.synced) && strings.HasPrefix(n.bytes, n.synced) { // An append does not harm the synced bytes.
+			bytes = n.synced
+		}
 		made[n] = &node{bytes: bytes, synced: bytes, allocated: n.allocated, modified: n.modified}
 		return made[n]
 	}

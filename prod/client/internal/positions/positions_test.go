@@ -66,32 +66,21 @@ func TestASaveWritesWhatHasChanged(t *testing.T) {
 	check(t, f.Close())
 }
 
-func TestATornSaveOnlyRepeatsRecords(t *testing.T) {
-	f, path := saved(t, 2), filepath.Join(t.TempDir(), "torn")
-	before, old := f.content(t), maps.Clone(f.all)
+// Some file systems leave zeros after a power cut, which that of the seeds never does.
+func TestZerosInTheLastSaveOnlyRepeatRecords(t *testing.T) {
+	f := saved(t, 2)
+	synced, old := len(f.content(t)), maps.Clone(f.all)
 	f.Put(Position{ID: "0", Stream: strings.Repeat("\x01", 512), Next: 7})
 	f.Remove("1")
 	check(t, f.Save())
-	after := f.content(t)
-	for end := len(before); end <= len(after); end += min(97, max(1, len(after)-end)) {
-		zeroed := bytes.Clone(after)
-		clear(zeroed[end:min(end+5, len(after))])
-		for _, content := range [][]byte{after[:end], zeroed} {
-			torn := must[*File](t)(reopen(t, path, content))
-			for id := range old {
-				if got := torn.all[id]; got != f.all[id] && (got != old[id] || end == len(after)) {
-					t.Fatalf("torn at %d of %d, the position is %+v", end, len(after), got)
-				}
-			}
-			torn.Put(Position{ID: "2", Stream: "later"})
-			check(t, torn.Save())
-			check(t, torn.lock.Close()) // It crashes again.
-			again := must[*File](t)(Open(System{}, path))
-			if !maps.Equal(again.all, torn.all) || again.Cluster != "c" {
-				t.Fatalf("after a further save, the positions of %q are %v, want %v", again.Cluster, again.all, torn.all)
-			}
-			check(t, again.lock.Close())
+	for zeros, want := range map[int]map[string]Position{0: f.all, 5: old} {
+		content := f.content(t)
+		clear(content[synced:][:zeros])
+		torn := must[*File](t)(reopen(t, filepath.Join(t.TempDir(), "torn"), content))
+		if !maps.Equal(torn.all, want) {
+			t.Errorf("with %d zeros the positions are %v, want %v", zeros, torn.all, want)
 		}
+		check(t, torn.Close())
 	}
 	check(t, f.Close())
 }
