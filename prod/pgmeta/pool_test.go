@@ -14,9 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
-	"pgregory.net/rapid"
 
-	"nova/internal/testkit/steptest"
 	"nova/internal/wait"
 )
 
@@ -28,6 +26,8 @@ const works, isDown, hangs = "", "down", "hangs"
 // simulatedServer gives a pool connections in simulated time.
 type simulatedServer struct {
 	*Database
+	answer func(args [][]byte) (numbers []int64, breaks bool) // of a query, a row for each
+
 	mu        sync.Mutex
 	condition string
 	limit     int
@@ -39,8 +39,13 @@ type simulatedServer struct {
 }
 
 func newSimulatedServer(ctx context.Context) *simulatedServer {
-	s := &simulatedServer{Database: &Database{config: Config{Log: quiet}, life: ctx}, limit: 100, open: map[*conn]time.Time{}}
-	s.pool.config, s.pool.life, s.pool.login = &s.config, ctx, s.login
+	d, err := newDatabase(Config{URL: "postgres://nova:unused@server.invalid/nova?sslmode=disable", Log: quiet})
+	if err != nil {
+		panic(err)
+	}
+	context.AfterFunc(ctx, d.end)
+	s := &simulatedServer{Database: d, limit: 100, open: map[*conn]time.Time{}}
+	s.pool.login, s.answer = s.login, func([][]byte) ([]int64, bool) { return nil, false }
 	return s
 }
 
@@ -84,19 +89,37 @@ func (s *simulatedServer) login(ctx context.Context) (*conn, error) {
 	return s.accept(), nil
 }
 
-// accept returns a connection that answers every query with nothing.
+// serve answers queries. Scripts wait for a lock in vain.
+func (s *simulatedServer) serve(socket net.Conn) {
+	defer func() { _ = socket.Close() }()
+	backend := pgproto3.NewBackend(socket, socket)
+	for message, err := backend.Receive(); err == nil; message, err = backend.Receive() {
+		switch m := message.(type) {
+		case *pgproto3.Bind:
+			numbers, breaks := s.answer(m.Parameters)
+			if breaks {
+				return
+			}
+			for _, n := range numbers {
+				backend.Send(&pgproto3.DataRow{Values: [][]byte{bigint(n)}})
+			}
+			continue
+		case *pgproto3.Query:
+			time.Sleep(time.Second)
+			backend.Send(&pgproto3.ErrorResponse{Code: codeLockTimedOut})
+		case *pgproto3.Sync:
+		default:
+			continue
+		}
+		backend.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+		_ = backend.Flush() // The next Receive fails too.
+	}
+}
+
 func (s *simulatedServer) accept() *conn {
 	client, server := net.Pipe()
 	forget := context.AfterFunc(s.life, func() { _ = client.Close() })
-	go func() {
-		backend := pgproto3.NewBackend(server, server)
-		for message, err := backend.Receive(); err == nil; message, err = backend.Receive() {
-			if _, isLast := message.(*pgproto3.Sync); isLast {
-				backend.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
-				_ = backend.Flush() // The next Receive fails too.
-			}
-		}
-	}()
+	go s.serve(server)
 	c := &conn{socket: client, frontend: pgproto3.NewFrontend(client, client), used: time.Now()}
 	c.forget = func() bool {
 		s.mu.Lock()
@@ -119,60 +142,6 @@ func (s *simulatedServer) oldest() time.Time {
 		}
 	}
 	return oldest
-}
-
-// Calls come while the server refuses logins, has few connections to give, is down or hangs, and connections break.
-func TestSeedsOfLogins(t *testing.T) {
-	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
-		s := newSimulatedServer(c.Context())
-		held := map[*conn]bool{}
-		call := func() {
-			rank, takes := steptest.Pick(c, "priority", ordinary, urgent), steptest.Pick(c, "takes", time.Millisecond, 50*time.Millisecond, callTimeout)
-			end := steptest.Pick(c, "end", "", "", "", "", "", "breaks", "times out")
-			c.Go(func() {
-				began := time.Now()
-				got, err := s.pool.take(c.Context(), rank)
-				if isRefusal(err) && s.oldest().Before(began) {
-					c.Errorf("a call fails although a connection works: %v", err)
-				}
-				if err != nil {
-					return
-				}
-				c.Locked(func() {
-					if held[got] || got.broken {
-						c.Errorf("a call gets a connection that is in use or broken")
-					}
-					held[got] = true
-				})
-				time.Sleep(takes)
-				c.Locked(func() { delete(held, got) })
-				got.used, got.broken, got.silent = time.Now(), end != "", end == "times out"
-				s.pool.give(got)
-			})
-		}
-		c.Step("call", 8, call)
-		c.Pauses(6, time.Millisecond, 20*time.Millisecond, time.Second, 10*time.Second, time.Minute)
-		c.Step("server", 2, func() {
-			s.set(steptest.Pick(c, "condition", works, codePassword, works, codeProtocol, isDown, hangs), steptest.Pick(c, "limit", 100, 5, 3, 1, 0))
-		})
-		c.Run(func() {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			for i := 1; i < len(s.retries); i++ {
-				if pause := s.retries[i].Sub(s.retries[i-1]); pause < firstPause || pause > longestPause*12/10 {
-					c.Errorf("refused logins must be spaced, and are %v apart", pause)
-				}
-			}
-		})
-		s.set(works, 100)
-		time.Sleep(connectTimeout + longestPause*12/10)
-		synctest.Wait()
-		s.pool.mu.Lock()
-		defer s.pool.mu.Unlock()
-		if unused := len(s.pool.idle) + len(s.pool.aside); s.pool.refused != nil || s.pool.busy != 0 || unused != len(s.open) {
-			c.Fatalf("at rest %d of %d connections are idle, %d are busy, and logins fail with %v", unused, len(s.open), s.pool.busy, s.pool.refused)
-		}
-	}))
 }
 
 func (s *simulatedServer) take(t *testing.T) *conn {

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"nova/core"
+	"nova/internal/sizes"
 	"nova/prod/exec"
 )
 
@@ -91,7 +92,7 @@ func (q *queue) take() (batch []*txn) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	n, total := 0, int64(0)
-	for ; n < len(q.waiting) && len(batch) < batchTxns && total < batchWeight; n++ {
+	for ; n < len(q.waiting) && len(batch) < sizes.Limit(batchTxns, 2) && total < batchWeight; n++ {
 		t := q.waiting[n]
 		if t.ctx.Err() != nil {
 			continue

@@ -89,7 +89,7 @@ var layers = []layer{
 	{folder: "sim/...", may: []string{"internal/human", "internal/newcluster", "core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "prod/internal/start", pure: true},
 	{folder: "prod/internal/tenant", pure: true, may: []string{"core"}},
-	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/wait", "prod/exec"}, tests: []string{"internal/testkit/pgtest", "internal/testkit/steptest"}, foreign: []string{"github.com/jackc/pgx"}},
+	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/sizes", "internal/wait", "prod/exec"}, tests: []string{"internal/testkit/pgtest", "internal/testkit/steptest"}, foreign: []string{"github.com/jackc/pgx"}},
 	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/shipped", "internal/sizes", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/testkit/steptest", "internal/testkit/memfs", "internal/testkit/certtest", memstores, "internal/leases", "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
