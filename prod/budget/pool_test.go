@@ -3,7 +3,6 @@ package budget
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -133,37 +132,6 @@ func TestWhoWaitsForAStoreIsRecalledLater(t *testing.T) {
 				t.Errorf("%s: the loan was recalled after %v, want %v", c.what, waited, c.want)
 			}
 		})
-	}
-}
-
-// Whatever many do at the same time, no more is lent than there is, and nothing stays.
-func TestAPoolIsNeverOverdrawn(t *testing.T) {
-	p := NewPool(1000)
-	var held, most atomic.Int64
-	var all sync.WaitGroup
-	for range 16 {
-		all.Go(func() {
-			for range 2000 {
-				ctx, cancel := t.Context(), func() {}
-				if rand.IntN(4) == 0 {
-					ctx, cancel = context.WithTimeout(ctx, time.Duration(rand.IntN(50))*time.Microsecond)
-				}
-				c, err := p.Borrow(ctx, 1+rand.Int64N(400), 600)
-				if err == nil {
-					if h := held.Add(c.Bytes()); h > most.Load() {
-						most.Store(h)
-					}
-					held.Add(-c.Bytes())
-					c.Return()
-					c.Return()
-				}
-				cancel()
-			}
-		})
-	}
-	all.Wait()
-	if most.Load() > 1000 || p.UsedBytes() != 0 || len(p.waiting) != 0 {
-		t.Errorf("of 1000 bytes %d were held at once; in the end %d are lent, and %d wait", most.Load(), p.UsedBytes(), len(p.waiting))
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 func TestSeedsOfAPool(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &seed{Case: c, pool: NewPool(seedCommon + Small)}
+		watch := s.watchPool()
 		c.Step("borrow", 5, s.borrow)
 		c.Pauses(3, time.Millisecond, 1100*time.Millisecond, 5300*time.Millisecond)
 		s.onClient("leave", 4, s.leave)
@@ -26,6 +27,10 @@ func TestSeedsOfAPool(t *testing.T) {
 		})
 		s.onClient("resize", 2, s.resize)
 		c.Run(s.check)
+		for len(s.clients) > 0 {
+			s.leave(s.clients[0])
+		}
+		watch.CheckAsNew(s.pool)
 	}))
 }
 
@@ -44,6 +49,16 @@ type borrower struct {
 	least    int64
 	moved    time.Time
 	recalled bool
+}
+
+func (s *seed) watchPool() *steptest.Watch[Pool] {
+	watch := steptest.NewWatch(s.Case, s.pool, "Loan", "request")
+	watch.CheckWaiters(func() {
+		s.pool.mu.Lock()
+		defer s.pool.mu.Unlock()
+		s.pool.grantToWaiting()
+	})
+	return watch
 }
 
 func (s *seed) onClient(name string, weight int, do func(*borrower)) {

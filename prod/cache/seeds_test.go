@@ -5,7 +5,6 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"path"
@@ -22,8 +21,10 @@ import (
 // Clients read and delete through a cache with room for a few objects, while the store fails and clients stall or
 // leave. A read gets what the store would answer, and a delete that was answered leaves no copy.
 func TestSeedsOfTheObjectCache(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
-		s := newSeed(c)
+		s := newSeed(c, coverage)
+		watch := steptest.NewWatch(c, s.proxy, "Proxy.hits", "Proxy.misses", "Proxy.passed", "Proxy.deletes")
 		c.Step("read", 10, s.read)
 		c.Pauses(5, time.Millisecond, 3*time.Millisecond, time.Second, fillWithin, seedLife)
 		c.Step("create", 3, s.create)
@@ -31,9 +32,16 @@ func TestSeedsOfTheObjectCache(t *testing.T) {
 		c.Faults(3, "store", "store GET", "store DELETE", "store POST")
 		c.Delays(1, "client")
 		c.Step("cut off a body", 1, func() { s.cutsOff = true })
-		c.Run(func() { s.checkMemory(false) })
+		c.Run(s.checkMemory)
 		time.Sleep(fillWithin)
-		s.checkMemory(true)
+		c.Locked(func() {
+			s.checkMemory()
+			for i := range len(s.objects) { // That empties the cache.
+				s.request(newRequest(http.MethodDelete, fmt.Sprint(i), nil), 24*time.Hour, func(*httptest.ResponseRecorder) {})
+			}
+		})
+		c.AwaitClients()
+		watch.CheckAsNew(s.proxy)
 	}))
 }
 
@@ -55,14 +63,18 @@ type storedObject struct {
 	evicted   bool // the cache has said that it is deleted
 }
 
-func newSeed(c *steptest.Case) *seed {
+func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 	s := &seed{Case: c, objects: map[string]*storedObject{}}
 	c.Latency = steptest.Pick(c, "latency", 0, time.Millisecond)
-	var err error
-	s.proxy, err = New(Config{
+	config := Config{
 		URL: "http://store.invalid", Transport: s, Buckets: []string{"bucket"}, Credentials: seedPair,
-		Bytes: 1 << 20, Object: 1000, Life: seedLife, Log: slog.New(slog.DiscardHandler),
-	})
+		Bytes: 1 << 20, Object: steptest.Pick[int64](c, "largest object", 1000, 100), Life: steptest.Pick(c, "life", seedLife, time.Second),
+		Region: steptest.Pick(c, "region", "", "r"), Now: time.Now, Log: c.Logger(),
+	}
+	// The size is drawn below its minimum, and TestSeedsOfRights has the clients and the prefix.
+	steptest.Options(coverage, c, &config, "URL", "RootCAs", "Bytes", "Auditors", "Readers", "Prefix")
+	var err error
+	s.proxy, err = New(config)
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -134,15 +146,19 @@ func (w slowClient) Write(b []byte) (int, error) {
 	return w.ResponseWriter.Write(b)
 }
 
+func (s *seed) drawPatience() time.Duration {
+	return steptest.Pick(s.Case, "patience", 24*time.Hour, 24*time.Hour, 2*time.Millisecond)
+}
+
 // request has the answer judged, unless the client has left.
-func (s *seed) request(r *http.Request, judge func(*httptest.ResponseRecorder)) {
+func (s *seed) request(r *http.Request, patience time.Duration, judge func(*httptest.ResponseRecorder)) {
 	began := time.Now()
 	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	r.Header.Set("User-Agent", "client")
 	if err := (&signature{region: "r", date: began, hash: "UNSIGNED-PAYLOAD"}).resign(s.Context(), r, seedPair.Value); err != nil {
 		s.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(s.Context(), steptest.Pick(s.Case, "patience", 24*time.Hour, 24*time.Hour, 2*time.Millisecond))
+	ctx, cancel := context.WithTimeout(s.Context(), patience)
 	s.Go(func() {
 		defer cancel()
 		w := httptest.NewRecorder()
@@ -169,7 +185,7 @@ func (s *seed) read() {
 	r.Header.Set(steptest.Pick(s.Case, "header", "Accept", "Accept", "Accept", "If-None-Match", "X-Amz-Request-Payer", "Accept"), "*")
 	o.serve(want, r)
 	isGone := o.evicted || !o.deleted.IsZero() && time.Since(o.deleted) > fillWithin+seedLife
-	s.request(r, func(got *httptest.ResponseRecorder) {
+	s.request(r, s.drawPatience(), func(got *httptest.ResponseRecorder) {
 		switch {
 		case got.Code == http.StatusNotFound && !o.deleted.IsZero():
 		case got.Header().Get(cacheHeader) == "hit" && got.Header().Get("X-Amz-Id-2")+got.Header().Get("X-Amz-Checksum-Crc32c") != "":
@@ -195,7 +211,7 @@ func (s *seed) delete() {
 		objects[0].remove()
 		return
 	}
-	s.request(r, func(got *httptest.ResponseRecorder) {
+	s.request(r, s.drawPatience(), func(got *httptest.ResponseRecorder) {
 		for _, o := range objects {
 			o.evicted = true
 			if got.Code/100 != 2 || o.deleted.IsZero() {
@@ -205,18 +221,18 @@ func (s *seed) delete() {
 	})
 }
 
-func (s *seed) checkMemory(atRest bool) {
+func (s *seed) checkMemory() {
 	m := s.proxy.memory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	held, inUse := int64(0), len(m.blocked)+len(m.fetches)
+	var held int64
 	for key, e := range m.entries {
-		held, inUse = held+e.cost, inUse+e.readers
+		held += e.cost
 		if int64(len(e.body)) > min(e.cost, s.proxy.maxObject) || !e.bypass && s.objects[path.Base(key)].evicted {
 			s.Fatalf("the cache keeps %d bytes of %s, which is too large or deleted", len(e.body), key)
 		}
 	}
-	if held > m.used || m.used > m.max || m.recency.Len() != len(m.entries) || atRest && (held != m.used || inUse != 0) {
-		s.Fatalf("a cache of %d bytes holds %d and counts %d, with %d users", m.max, held, m.used, inUse)
+	if held > m.used || m.used > m.max || m.recency.Len() != len(m.entries) {
+		s.Fatalf("a cache of %d bytes holds %d and counts %d", m.max, held, m.used)
 	}
 }

@@ -54,6 +54,8 @@ func TestSeedsOfRequests(t *testing.T) {
 		s.operator = s.disk.Start(func(memfs.Call, string) error { return nil })
 		s.start()
 		defer func() { s.owner.Close() }()
+		// The steps judge what follows from the files.
+		watch := steptest.NewWatch(c, s.owner.Store, "clock", "folders", "awaiting", "space.disk", "space.minFree", "space.slots", "space.written")
 		c.Step("write", 8, s.write)
 		c.Step("read", 6, s.read)
 		c.Step("list", 4, s.list)
@@ -65,6 +67,7 @@ func TestSeedsOfRequests(t *testing.T) {
 			s.start()
 		})
 		c.Run(func() {})
+		watch.CheckAsNew(s.owner.Store)
 	}))
 }
 

@@ -19,7 +19,16 @@ func NewFlow(ctx context.Context, w http.ResponseWriter) (send func([]byte) erro
 
 // NewWithHeartbeat is New for tests that cannot wait for seconds.
 func NewWithHeartbeat(c Config, every time.Duration) http.Handler {
+	routes, _ := NewWithState(c, every)
+	return routes
+}
+
+// State is all that a front keeps between requests.
+type State = handler
+
+// NewWithState is NewWithHeartbeat for tests that judge the state.
+func NewWithState(c Config, every time.Duration) (http.Handler, *State) {
 	h := newHandler(c)
 	h.heartbeat = func() time.Duration { return every }
-	return h.routes()
+	return h.routes(), h
 }

@@ -30,8 +30,13 @@ import (
 // move. Servers stop and run out of memory, their link and their service fail, tokens are revoked, and a tenant runs
 // into its limits. At the end each client's answer is compared with what is stored, and nothing may be held.
 func TestSeedsOfTheFront(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c)
+		// TestSeedsOfTheService has the resolver and the counted headers, and TestSeedsOfTheTokensFile the tokens.
+		steptest.Options(coverage, c, &s.servers[0].config, "Resolver", "Headers", "Tokens", "Location")
+		steptest.Options(coverage, c, &s.limits, "StreamsPerMinute", "StoredBytes") // TestSeedsOfTenants has these.
+		watch := steptest.NewWatch(c, s.servers[0].lives[0], statistics...)
 		c.Step("append", 5, s.append)
 		c.Pauses(10, time.Millisecond, 30*time.Millisecond, 400*time.Millisecond, 1100*time.Millisecond, 4100*time.Millisecond)
 		c.Step("read", 4, s.read)
@@ -53,9 +58,27 @@ func TestSeedsOfTheFront(t *testing.T) {
 			c.Locked(func() { s.revoked[s.token] = time.Now() })
 		}
 		time.Sleep(15 * time.Second)
-		c.Locked(s.checkAtRest)
+		c.Locked(s.checkAnswers)
+		for _, v := range s.servers {
+			for _, state := range v.lives {
+				watch.CheckAsNew(state)
+			}
+		}
 	}))
 }
+
+// statistics may differ from those of a new front. A tenant's buckets and turns lapse at its next request.
+var statistics = []string{
+	"Roster", "unknownHeaders", "len(Accounts.byID)", "Accounts.idle", "Accounts.refused", "Use", "bucket",
+	"account.id", "account.used", "account.turns", "account.stored", "account.unmeasured", "account.wanted",
+}
+
+// uncounted lets requests pass the code that counts them.
+type uncounted struct{ front.Usage }
+
+func (uncounted) Count(string, s2.Traffic)                 {}
+func (uncounted) CountAppend(string, int64, time.Duration) {}
+func (uncounted) CountFailure()                            {}
 
 type seed struct {
 	*steptest.Case
@@ -83,6 +106,7 @@ type seedServer struct {
 	config   front.Config
 	listener *memstores.Listener
 	handler  http.Handler
+	lives    []*front.State
 	stop     func()
 }
 
@@ -115,7 +139,7 @@ func newSeed(c *steptest.Case) *seed {
 	}
 	s.stars = front.StarTransport(nil).(*http.Transport)
 	s.stars.DialContext = dial
-	meta := &rosterRows{}
+	meta, domain := &rosterRows{}, steptest.Pick(c, "domain", "", "nova.invalid")
 	for i, name := range []string{"a", "b"} {
 		s.clients[i] = &http.Transport{DialContext: dial, Protocols: new(http.Protocols), DisableCompression: true}
 		s.clients[i].ExpectContinueTimeout = time.Minute
@@ -123,7 +147,9 @@ func newSeed(c *steptest.Case) *seed {
 		s.clients[i].Protocols.SetUnencryptedHTTP2(i == 1)
 		r := roster.New(roster.Config{ID: name, Meta: meta, Session: rosterSession{meta: meta}, Now: func() core.Ms { return 1 }})
 		r.Join(c.Context(), func(m *roster.Process) { m.Name, m.URL = name, "http://"+name })
-		s.servers[i] = s.serve(front.Config{Service: seedService{Service: s.store, seed: s, index: i}, Roster: r, Stars: s})
+		s.servers[i] = s.serve(front.Config{
+			Service: seedService{Service: s.store, seed: s, index: i}, Roster: r, Stars: s, Domain: domain, Usage: uncounted{}, Log: c.Logger(),
+		})
 	}
 	time.Sleep(time.Millisecond)
 	s.must(errors.Join(s.servers[0].config.Roster.Refresh(c.Context()), s.servers[1].config.Roster.Refresh(c.Context())))
@@ -167,7 +193,8 @@ func (v *seedServer) pools() []**budget.Pool {
 
 func (v *seedServer) start() {
 	v.config.Ending, v.stop = context.WithCancel(context.Background())
-	v.handler = front.NewWithHeartbeat(v.config, 5*time.Second)
+	handler, state := front.NewWithState(v.config, 5*time.Second)
+	v.handler, v.lives = handler, append(v.lives, state)
 }
 
 func (s *seed) move() {
@@ -217,7 +244,7 @@ func (s *seed) takeMemory() {
 	})
 }
 
-func (s *seed) checkAtRest() {
+func (s *seed) checkAnswers() {
 	stored := map[string][]s2.SequencedRecord{}
 	for name := range s.tails {
 		stream, err := s.store.Open(s.Context(), front.Address{Basin: basin, Stream: name}, front.ToRead)
@@ -237,17 +264,8 @@ func (s *seed) checkAtRest() {
 			s.Errorf("client %d: %v\n%s %v %v ends after %v with: %v", i, err, c.Method, c.URL, c.Header, c.ended.Sub(c.began), c.err)
 		}
 	}
-	for _, v := range s.servers {
-		for i, pool := range v.pools() {
-			if used := (*pool).UsedBytes(); used != 0 || s.open != 0 {
-				s.Errorf("at rest, %d bytes of pool %d are in use, and %d streams are open", used, i, s.open)
-			}
-		}
-		for _, use := range v.config.Tenants.Busiest() {
-			if use.Open != 0 {
-				s.Errorf("at rest, a tenant has %d open requests", use.Open)
-			}
-		}
+	if s.open != 0 {
+		s.Errorf("at rest, %d streams are open", s.open)
 	}
 }
 

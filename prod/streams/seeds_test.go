@@ -33,6 +33,7 @@ func TestSeedsOfTheService(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c)
 		defer s.start()()
+		watch := steptest.NewWatch(c, s.services[0], statistics...)
 		commands := map[string]func(){
 			"append": s.append, "append again": s.append, "append as of old": s.oldAppend, "browse": s.read, "browse as of old": s.oldRead,
 			"create": s.createStream, "create as of old": s.oldCreate, "configure": s.configureStream, "delete": s.deleteStream,
@@ -57,7 +58,21 @@ func TestSeedsOfTheService(t *testing.T) {
 		s.issue()
 		c.Repeat(actions)
 		s.read()
+		if s.held != nil {
+			s.held.Close()
+		}
+		time.Sleep(10 * time.Second)
+		for _, service := range s.services {
+			watch.CheckAsNew(service)
+		}
 	}))
+}
+
+// statistics, caches and neighbours may differ from those of a new service.
+var statistics = []string{
+	"Session", "Roster", "Cache", "Service.notices", "Service.tails", "Service.format", "Service.marked", "lookups.took", "creating.basin",
+	"len(Service.known)", "known.id", "known.stream", "known.first", "known.version", "known.leader",
+	"peers.stars", "peers.open", "peers.ended", "peers.left", "basinMarks", "firstUses.growing", "firstUses.mixed",
 }
 
 type seed struct {

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 
+	"nova/internal/sizes"
 	"nova/prod/s2"
 )
 
@@ -174,7 +175,7 @@ func (c *Cache) keep(hash string, e entry) {
 	defer c.mu.Unlock()
 	c.drop(hash)
 	for victim := range c.valid { // Map order is random.
-		if c.bytes+e.size() <= maxBytes {
+		if c.bytes+e.size() <= sizes.Limit(maxBytes, 3*entryBytes) {
 			break
 		}
 		c.drop(victim)

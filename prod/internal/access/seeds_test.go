@@ -19,6 +19,7 @@ func TestSeedsOfTheTokenCache(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &seed{Case: c, rows: map[string]*issued{}, revocation: 1}
 		s.cache, c.Latency = NewCache(s), steptest.Pick(c, "latency", 0, time.Millisecond, 400*time.Millisecond)
+		watch := steptest.NewWatch(c, s.cache, "Cache.valid", "Cache.bytes", "Cache.invalid", "Cache.latest")
 		s.issue()
 		c.Step("use", 10, s.use)
 		c.Pauses(8, time.Millisecond, 100*time.Millisecond, pollAfter, time.Second, freshFor, trustFor)
@@ -27,6 +28,8 @@ func TestSeedsOfTheTokenCache(t *testing.T) {
 		c.Faults(2, "", "token", "revocation")
 		c.Delays(2, "token")
 		c.Run(s.checkSize)
+		time.Sleep(trustFor)
+		watch.CheckAsNew(s.cache)
 	}))
 }
 
@@ -87,8 +90,10 @@ func (s *seed) revoke(t *issued) {
 func (s *seed) use() {
 	t, began := s.pick(), time.Now()
 	rejected := t.rejected
+	ctx, cancel := context.WithTimeout(s.Context(), steptest.Pick(s.Case, "patience", 24*time.Hour, 24*time.Hour, time.Millisecond))
 	s.Go(func() {
-		rights, err := s.cache.Rights(context.Background(), t.token)
+		defer cancel()
+		rights, err := s.cache.Rights(ctx, t.token)
 		s.Lock()
 		defer s.Unlock()
 		expired := !t.rights.ExpiresAt.IsZero() && !time.Now().Before(t.rights.ExpiresAt)
@@ -102,7 +107,7 @@ func (s *seed) use() {
 		case refusal.Code == s2.CodeAuthn:
 			isRight = expired || !t.revoked.IsZero()
 		case refusal.Code == s2.CodeHotServer: // It may share a read that began earlier.
-			isRight = s.DisturbedSince(began.Add(-2 * s.Latency))
+			isRight = ctx.Err() != nil || s.DisturbedSince(began.Add(-2*s.Latency))
 		}
 		if !isRight {
 			s.Errorf("at %v, a token (revoked: %v, expired: %t) gets %+v, %v", time.Now(), t.revoked, expired, rights, err)

@@ -21,8 +21,11 @@ import (
 // Readers share little memory and a small cache, while requests fail, replicas are damaged and clients stall or
 // leave. Each gets the stream's records in order, up to the first that no replica has.
 func TestSeedsOfReads(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c)
+		steptest.Options(coverage, c, s.reader)
+		watch := steptest.NewWatch(c, s.reader, "len(cursors.all)", "cursor.stream", "cursor.next", "cursor.pages", "cursor.refillAt")
 		c.Step("read", 6, s.read)
 		c.Pauses(6, time.Millisecond, 10*time.Millisecond, 100*time.Millisecond, joinTimeout, life/2, life)
 		c.Step("read a footer", 3, s.readFooter)
@@ -31,7 +34,7 @@ func TestSeedsOfReads(t *testing.T) {
 		c.Step("damage", c.Below("damage", 3), s.damage)
 		c.Run(s.checkCache)
 		time.Sleep(cursorLife + 2*life)
-		s.checkAtRest()
+		watch.CheckAsNew(s.reader)
 	}))
 }
 
@@ -162,17 +165,5 @@ func (s *seed) checkCache() {
 	}
 	if held != c.used || held != c.chunks.used+c.blocks.used || held > c.size {
 		s.Fatalf("a cache of %d bytes holds %d, and counts %d", c.size, held, c.used)
-	}
-}
-
-func (s *seed) checkAtRest() {
-	c := s.reader.Cache
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if reserved := s.reader.Memory.UsedBytes(); c.used != 0 || len(c.entries)+len(c.flights) > 0 || reserved != 0 {
-		s.Fatalf("at rest: %d bytes in %d entries, %d flights, %d bytes reserved", c.used, len(c.entries), len(c.flights), reserved)
-	}
-	if n := s.reader.prefetches.Load(); n != 0 {
-		s.Fatalf("at rest, %d prefetches are counted", n)
 	}
 }
