@@ -30,26 +30,38 @@ func TestSeedsOfJoinedRequests(t *testing.T) {
 		if delay > 0 {
 			o.JoinedDelay = func(ws []core.Write) time.Duration { return delay * time.Duration(len(ws)%3) }
 		}
+		o.Widths.Scans, o.Widths.Txns = o.Widths.Gets, o.Widths.Gets
+		if steptest.Pick(c, "pauses", false, true) {
+			o.Pause = func() time.Duration { return delay }
+		}
+		s.readsPast = steptest.Pick(c, "reads the past", false, true)
+		if s.readsPast {
+			o.ScanAt = func(ctx context.Context, _ int64, from, end string, limit int) (core.Reply, error) {
+				return s.Scan(ctx, from, end, limit)
+			}
+		}
 		d, err := New(o)
 		if err != nil {
 			c.Fatal(err)
 		}
 		defer d.Close()
+		watch := steptest.NewWatch(c, d, driverStatistics...)
 		c.Pauses(8, 10*time.Millisecond, time.Millisecond, 20*time.Second)
 		c.Step("run a machine", 3, func() { s.run(d) })
 		c.Faults(1, "txn", "get", "scan")
 		c.Step("fill or empty", 1, func() { s.full = steptest.Pick(c, "full", false, false, true) })
 		c.Run(func() {})
+		watch.CheckAsNew(d)
 	}))
 }
 
 // rowSeed is also the metastore, whose reads return their own keys, and the guard.
 type rowSeed struct {
 	*steptest.Case
-	rows seedRows
-	rev  int64
-	full bool
-	txns map[string]*seedTxn // by the key of the first write, which no other has
+	rows            seedRows
+	rev             int64
+	full, readsPast bool
+	txns            map[string]*seedTxn // by the key of the first write, which no other has
 }
 
 type seedTxn struct {
@@ -204,7 +216,7 @@ func (s *rowSeed) judge(op core.Op, r core.Reply, began time.Time) {
 		txn := s.txns[op.Txn[0].Version.Key]
 		isTrue = slices.Contains(txn.alone, r.Outcome) &&
 			(r.Outcome == core.OK && txn.landedAt == r.Rev || r.Outcome != core.OK && txn.landedAt == 0)
-	case op.Off != 0: // This driver cannot read the past.
+	case op.Off != 0 && !s.readsPast:
 		isTrue = r.Outcome == core.Refused
 	default:
 		isTrue = r.Outcome == core.OK && r.Val == op.Key

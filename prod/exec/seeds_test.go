@@ -16,14 +16,24 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/steptest"
+	"nova/prod/budget"
 )
 
 // A driver with a small cache reads, rewrites and deletes objects whose replicas may be missing or damaged, while
 // its stores fail. No wrong byte is passed on, each definite answer is true, and what can be done is done.
 func TestSeedsOfObjects(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newObjectSeed(c)
 		defer s.driver.Close()
+		steptest.Options(coverage, c, &s.driver.options, slices.Concat(undrawnOptions, rowOptions)...)
+		watch := steptest.NewWatch(c, s.driver, driverStatistics...)
+		watch.CheckWaiters(func() {
+			l := &s.driver.stores["a"].uplink
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.admit()
+		})
 		c.Step("write", 6, s.write)
 		c.Pauses(6, 10*time.Millisecond, time.Millisecond, time.Second, 2*time.Minute)
 		c.Step("read", 6, s.read)
@@ -31,14 +41,28 @@ func TestSeedsOfObjects(t *testing.T) {
 		c.Step("delete", 1, s.delete)
 		c.Faults(steptest.Pick(c, "faults", 1, 0, 3), "open a", "write", "open", "delete", "read")
 		c.Step("harm a body", 1, func() { s.nextBody = steptest.Pick(c, "it", "breaks", "is garbled") })
-		c.Run(func() { s.checkCache(false) })
+		c.Run(s.checkCache)
 		time.Sleep(time.Hour)
-		s.checkCache(true)
-		if l := &s.driver.stores["a"].uplink; s.openBodies.Load() != 0 || l.flying != 0 {
-			c.Fatalf("at rest, %d bodies are open, and %d bytes count as being sent", s.openBodies.Load(), l.flying)
+		s.checkCache()
+		watch.CheckAsNew(s.driver)
+		if n := s.openBodies.Load(); n != 0 {
+			c.Fatalf("at rest, %d bodies are open", n)
 		}
 	}))
 }
+
+var (
+	// driverStatistics, caches and constants are not compared with those of a new driver.
+	driverStatistics = []string{
+		"Dials", "Widths", "Incidents", "limitedLog", "hedger.debt", "boundedStore.outages", "uplink.window", "Budget.windowCount", "Budget.lastRate",
+		"Cache.held", "Cache.ranges", "Cache.recency", "Staging",
+		"footerCache.usedBytes", "footerCache.footers", "footerCache.recency", "footerCache.bulk",
+	}
+	// rowOptions are drawn by TestSeedsOfJoinedRequests.
+	rowOptions = []string{"Gets", "Scans", "Txns", "Joins", "JoinedDelay", "ScanAt"}
+	// undrawnOptions are left to the seeds of the core, and of the whole program.
+	undrawnOptions = []string{"Dials", "Space", "OnNote", "Copies"}
+)
 
 type objectSeed struct {
 	*steptest.Case
@@ -90,6 +114,17 @@ func newObjectSeed(c *steptest.Case) *objectSeed {
 		if file := steptest.Pick[int64](c, "staging", 0, 1000, 8000); file > 0 {
 			o.Cache.StageIn(NewStagingIn(make(memoryFile, file), file, func(err error) { c.Error(err) }))
 		}
+	}
+	o.Tries, o.Backoff = steptest.Pick(c, "tries", 0, 2), steptest.Pick(c, "backoff", 0, time.Millisecond)
+	o.DeleteDelay, o.DeletesPerSecond = steptest.Pick(c, "delete delay", 0, time.Second), steptest.Pick[float64](c, "deletes a second", 0, 10)
+	o.FetchWaits, o.OnAnswer = &budget.Meter{}, func(core.Effect, core.Reply, time.Duration) {}
+	if steptest.Pick(c, "of an auditor", false, true) {
+		pause := steptest.Pick(c, "pause", 0, 5*time.Millisecond)
+		o.Pause, o.Rewrites = func() time.Duration { return pause }, func(core.Path) bool { return true }
+		o.Requests = map[core.Store]*Budget{"a": NewBudget(200, 2)}
+	}
+	if steptest.Pick(c, "on a local disk", false, false, true) {
+		o.Files = map[core.Store]ObjectStore{"a": o.Stores["a"]}
 	}
 	if steptest.Pick(c, "intercepted", false, true) {
 		o.Interceptor = passThrough{}
@@ -162,15 +197,35 @@ func (s *objectSeed) do(op core.Op, isTrue func(r core.Reply, calm bool) bool) {
 	if steptest.Pick(s.Case, "is dropped", false, false, true) {
 		time.AfterFunc(time.Millisecond, cancel)
 	}
+	perform := s.runInMachine
+	if steptest.Pick(s.Case, "without a machine", false, true) {
+		perform = s.driver.Do
+	}
 	s.Go(func() {
 		defer cancel()
-		r := s.driver.Do(ctx, op)
+		r := perform(ctx, op)
 		s.Lock()
 		defer s.Unlock()
 		if calm := ctx.Err() == nil && !s.DisturbedSince(began); !isTrue(r, calm) {
 			s.Errorf("%s of %+v gets %s %.40q; without a fault: %t", op, op.Body, r.Outcome, r.Val, calm)
 		}
 	})
+}
+
+func (s *objectSeed) runInMachine(ctx context.Context, op core.Op) core.Reply {
+	var call core.Call
+	result := unknown
+	err := s.driver.Run(ctx, StepFunc(func(t core.Turn) bool {
+		reply, answered := call.Await(t, op)
+		if answered {
+			result = *reply
+		}
+		return answered
+	}))
+	if err != nil && ctx.Err() == nil {
+		s.Error(err)
+	}
+	return result
 }
 
 func (s *objectSeed) read() {
@@ -284,7 +339,7 @@ func (s *objectSeed) write() {
 	})
 }
 
-func (s *objectSeed) checkCache(atRest bool) {
+func (s *objectSeed) checkCache() {
 	c := s.driver.options.Cache
 	if c == nil {
 		return
@@ -297,8 +352,5 @@ func (s *objectSeed) checkCache(atRest bool) {
 	}
 	if held != c.held || held+c.reserved > c.maxBytes {
 		s.Fatalf("a cache of %d bytes holds %d, counts %d, and has reserved %d", c.maxBytes, held, c.held, c.reserved)
-	}
-	if atRest && (c.reserved != 0 || len(c.fetches) > 0 || !c.fetchShare.TryAcquire(c.maxBytes/4) || !c.aheadShare.TryAcquire(c.maxBytes/4)) {
-		s.Fatalf("at rest, the cache has %d fetches and reserves %d bytes, or a share is not free", len(c.fetches), c.reserved)
 	}
 }

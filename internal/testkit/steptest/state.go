@@ -130,6 +130,10 @@ func (r *stateReader) readStruct(path string, v reflect.Value) {
 		r.note(path, p.After(time.Now()), "in the future")
 	case *list.List:
 		r.noteLength(path, p.Len())
+	case *sync.Map:
+		for range p.Range {
+			r.note(path, true, "not empty")
+		}
 	case *sync.Cond:
 		r.conds = append(r.conds, p)
 	}

@@ -5,11 +5,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/steptest"
 )
 
 func (s *seed) show(key string) {
@@ -88,5 +90,38 @@ func (s *seed) checkAtRest() {
 	}
 	if answers := s.buckets[0].valid(keys.AnswersTo(asked)); s.happened.IsZero() && len(answers) < len(s.processes) {
 		s.Errorf("%d processes run, and a restore gets the answers %q", len(s.processes), answers)
+	}
+}
+
+// wakeWaiters hides the stores meanwhile, because each wake-up has a waiter ask them for a confirmation again.
+func (s *seed) wakeWaiters() {
+	for _, p := range s.processes {
+		if g := p.gate; g != nil && !p.jumped { // Nothing reports a jump, so waiters notice it by their timeouts.
+			g.mu.Lock()
+			asks := g.asks
+			g.asks = nil
+			g.wake()
+			g.mu.Unlock()
+			synctest.Wait()
+			g.asks = asks
+		}
+	}
+}
+
+// compareWithANewGate leaves out what a gate has learnt of the cluster.
+func (s *seed) compareWithANewGate() {
+	if !s.happened.IsZero() {
+		return
+	}
+	var fresh *process
+	s.Locked(func() { fresh = s.start(s.processes[0].link.to) })
+	time.Sleep(time.Second)
+	s.Locked(func() { s.change(fresh) })
+	s.AwaitClients()
+	watch := steptest.NewWatch(s.Case, fresh.gate, "Config", "Driver", "Gate.rules", "Gate.connection", "Gate.losses", "Gate.confirmer", "Gate.answered",
+		"Gate.lease", "Gate.chains", "floor.list", "floor.expected", "term.failures", "term.known", "term.lister", "term.listBegan")
+	for _, p := range s.processes {
+		p.gate.awaitLease(s.Context()) // That ends a doubt, as the next probe of readiness would.
+		watch.CheckAsNew(p.gate)
 	}
 }

@@ -40,9 +40,11 @@ func TestSeedsOfTheGate(t *testing.T) {
 		c.Step("ask who runs", 1, s.askWhoRuns)
 		c.Step("upgrade", 1, s.upgrade)
 		s.addDisaster()
+		steptest.NewWatch(c, &s.processes, "link", "Driver", "Config").CheckWaiters(s.wakeWaiters)
 		c.Run(s.checkInvariants)
 		c.Locked(s.upgrade)
 		s.checkAtRest()
+		s.compareWithANewGate()
 	}))
 }
 
@@ -84,6 +86,7 @@ type process struct {
 	life       context.Context
 	shortLease bool
 	behind     atomic.Int64 // its wall clock, in milliseconds
+	jumped     bool         // that clock, at any time
 	requests   sync.WaitGroup
 
 	gate    *Gate // nil until it is open
@@ -136,6 +139,7 @@ func (s *seed) start(e *etcd) *process {
 	p, c := &process{link: &link{seed: s}, shortLease: steptest.Pick(s.Case, "short lease", false, true)}, s.config
 	p.life, p.stop = context.WithCancel(s.Context())
 	p.link.connect(e)
+	slotsPerSecond := steptest.Pick(s.Case, "slots a second", 0, 8)
 	c.Meta, c.Now = p.link, func() core.Ms { return wallClock() - core.Ms(p.behind.Load()) }
 	go func() {
 		g, err := Open(p.life, c)
@@ -144,6 +148,7 @@ func (s *seed) start(e *etcd) *process {
 			return
 		}
 		defer g.Close()
+		g.BoundFlushes(slotsPerSecond)
 		if p.shortLease {
 			g.ShortenLease()
 			g.BeginTerm()
@@ -177,6 +182,7 @@ func (s *seed) disturbProcess() {
 		p.stop()
 		s.processes[slices.Index(s.processes, p)] = s.start(p.link.to)
 	default:
+		p.jumped = true
 		p.behind.Store(20_000 - p.behind.Load())
 	}
 }

@@ -282,5 +282,5 @@ func (b *Batcher) Wait() {
 		}
 	}
 	clear(b.lines)
-	b.ready = nil
+	b.ready, b.waiting, b.batches = nil, 0, 0
 }

@@ -23,8 +23,11 @@ import (
 // Sessions append to shared streams through small slots, while the star delays, refuses and loses them. Each
 // answer must say what the stream holds, and readers must find what is acknowledged until it is absorbed.
 func TestSeedsOfIngest(t *testing.T) {
+	coverage := steptest.Cover(t, refusedRoom, gaveUp, overloaded)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
-		s := newSeed(c)
+		s := newSeed(c, coverage)
+		watch := steptest.NewWatch(c, s.batcher, "Batcher.sessions", "Batcher.last", "Blobs.next", "pace.wasTight", "Pending", "Loan", "Recent")
+		watch.CheckWaiters(s.wakeWaiters)
 		c.Step("append", 16, s.append)
 		c.Pauses(6, time.Millisecond, 5*time.Millisecond, 30*time.Millisecond, 300*time.Millisecond)
 		c.Delays(2, "answer", "request")
@@ -35,19 +38,22 @@ func TestSeedsOfIngest(t *testing.T) {
 		c.Step("fail a slot", 1, func() { s.fate = steptest.Pick(c, "as", slotRefused, slotLost, slotRecovered) })
 		c.Step("disturb a stream", 1, s.disturbStream)
 		c.Run(s.checkInvariants)
-		s.checkAtRest()
+		s.checkAtRest(watch)
 	}))
 }
+
+const refusedRoom, gaveUp, overloaded = "a wait for room is refused", "a writer gives up", "the batcher is overloaded"
 
 // largestBatch bounds the room of what a seed appends.
 const largestBatch = 600
 
 type seed struct {
 	*steptest.Case
-	batcher *Batcher
-	life    context.Context
-	stop    context.CancelFunc
-	stopAt  int // the star stops after this batch
+	coverage *steptest.Coverage
+	batcher  *Batcher
+	life     context.Context
+	stop     context.CancelFunc
+	stopAt   int // the star stops after this batch
 
 	streams []modelStream
 	place   serve.SlotPlace // of the next slot
@@ -91,8 +97,8 @@ type follower struct {
 
 func clock() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 
-func newSeed(c *steptest.Case) *seed {
-	s := &seed{Case: c, streams: make([]modelStream, 1+c.Below("streams", 3)), slots: map[string][]byte{}}
+func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
+	s := &seed{Case: c, coverage: coverage, streams: make([]modelStream, 1+c.Below("streams", 3)), slots: map[string][]byte{}}
 	s.byBody = map[string]*givenBatch{}
 	c.Latency, s.stopAt = steptest.Pick(c, "latency", 0, time.Millisecond, 10*time.Millisecond), steptest.Pick(c, "stop at", -1, -1, 30)
 	s.life, s.stop = context.WithCancel(c.Context())
@@ -100,9 +106,25 @@ func newSeed(c *steptest.Case) *seed {
 	s.batcher = NewBatcher(s.life, BatchLimits{
 		Slot: steptest.Pick[int64](c, "slot", 4000, 600, 150), Buffered: steptest.Pick[int64](c, "buffered", 1<<20, 3000, largestBatch),
 		Flying: steptest.Pick(c, "flying", 4, 2, 1), PerSecond: steptest.Pick(c, "slots a second", 0, 0, 2),
+		Linger: steptest.Pick(c, "linger", 0, 50*time.Millisecond), Overload: steptest.Pick(c, "overload", 0, 2),
 	}, clock, NewRecent("s", steptest.Pick[int64](c, "recent bytes", 1<<20, 2000, 0)), s.send)
 	s.batcher.LargeChunk = steptest.Pick[int64](c, "large chunk", 300, 50, 0)
+	s.batcher.StoreLatency = func() time.Duration { return 2 * c.Latency }
+	s.batcher.CountWaits(&budget.Meter{})
+	isTight := steptest.Pick(c, "a tight disk", false, false, true)
+	s.batcher.SlowDownWhile(func() bool { return isTight })
+	steptest.Options(coverage, c, s.batcher)
+	steptest.Options(coverage, c, &s.batcher.limits)
 	return s
+}
+
+func (s *seed) wakeWaiters() {
+	b := s.batcher
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	close(b.room)
+	b.room = make(chan struct{})
+	b.launch()
 }
 
 func (s *seed) pickStream() uint64 { return uint64(s.Below("stream", len(s.streams))) }
@@ -138,8 +160,11 @@ func (s *seed) append() {
 	b := &givenBatch{Batch: s.drawBatch(&s.streams[w.stream]), number: len(s.batches), writer: w, before: w.last, given: clock()}
 	s.writers[i], s.batches, s.byBody[string(b.Records[0].Body)] = w, append(s.batches, b), b
 	w.last, w.adding = b, true
-	ctx := budget.Within(s.Context(), steptest.Pick(s.Case, "patience", 24*time.Hour, 20*time.Millisecond))
+	ctx, cancel := context.WithTimeout(s.Context(), steptest.Pick(s.Case, "leaves after", 24*time.Hour, 24*time.Hour, 10*time.Millisecond))
+	ctx = budget.Within(ctx, steptest.Pick(s.Case, "patience", 24*time.Hour, 20*time.Millisecond))
 	s.Go(func() {
+		defer cancel()
+		s.coverage.Event(s.Case, overloaded, s.batcher.Overloaded())
 		var p *Pending
 		var acked Acked
 		var err error
@@ -151,8 +176,10 @@ func (s *seed) append() {
 		}
 		if err == nil { // Otherwise the writer gives up its session.
 			s.Locked(func() { w.adding = false })
-			acked, err = p.Wait(ctx)
+			acked, err = p.Wait(s.Context())
 		}
+		s.coverage.Event(s.Case, refusedRoom, errors.Is(err, budget.ErrBusy))
+		s.coverage.Event(s.Case, gaveUp, errors.Is(err, context.DeadlineExceeded))
 		s.Locked(func() { b.answered, b.acked, b.err = true, acked, err })
 	})
 	if b.number == s.stopAt {
@@ -240,7 +267,7 @@ func (s *seed) checkFailure(b *givenBatch) {
 			isRight = isRight || other.err != nil && !errors.Is(other.err, records.ErrBehind)
 		}
 	default:
-		isRight = records.Reason(b.err) != serve.None || errors.Is(b.err, budget.ErrBusy)
+		isRight = records.Reason(b.err) != serve.None || errors.Is(b.err, budget.ErrBusy) || errors.Is(b.err, context.DeadlineExceeded)
 	}
 	if b.stored != nil || !isRight && s.life.Err() == nil {
 		s.Fatalf("batch %d, stored at %v, fails with: %v", b.number, b.stored, b.err)
@@ -323,16 +350,11 @@ func (s *seed) checkChunk(m *modelStream, c *RecentChunk) {
 	}
 }
 
-func (s *seed) checkAtRest() {
-	b, ran := s.batcher, s.life.Err() == nil
+func (s *seed) checkAtRest(watch *steptest.Watch[Batcher]) {
+	b := s.batcher
+	watch.CheckAsNew(b)
 	s.stop()
 	synctest.Wait()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.lines)+len(b.ready)+len(b.blobs.all) > 0 || b.requests != 0 || b.memory.UsedBytes() != 0 ||
-		ran && (b.waiting != 0 || b.batches != 0) {
-		s.Fatalf("at rest, %d blobs and %d bytes are left in %+v", len(b.blobs.all), b.memory.UsedBytes(), b)
-	}
 	for id, stream := range b.recent.streams {
 		if len(stream.chunks) == 0 {
 			s.Fatalf("stream %d is kept without chunks or readers", id)
