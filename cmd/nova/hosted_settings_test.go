@@ -54,8 +54,8 @@ func TestAnAllowedLifecycleRuleKeepsItsAlert(t *testing.T) {
 		auditor.awaitMetric("nova_unsafe_buckets", 1)
 		c.awaitStatus(found)
 		for _, err := range []error{c.checkBucket(), c.copyToSecond()} {
-			if err == nil || !strings.Contains(err.Error(), "expires objects") {
-				c.Errorf("a check or a copy's target accepts the rule: %v", err)
+			if err == nil || !strings.Contains(err.Error(), "expires objects") || strings.Contains(err.Error(), "--s3-allow-unsafe") {
+				c.Errorf("a check or a copy's target accepts the rule, or advises the flag: %v", err)
 			}
 		}
 	})

@@ -97,8 +97,8 @@ func (c *simulated) checkBucket() error {
 	config.SinglePut = true // That spares an object of 6 MiB.
 	report, err := qualify.Check(c.Context(), config, homeBucket)
 	for _, need := range report.Needs {
-		if need.Result == qualify.Failed {
-			err = errors.Join(err, errors.New(need.Name+": "+need.Cause))
+		if need.Result == qualify.Failed || need.Result == qualify.Unknown {
+			err = errors.Join(err, fmt.Errorf("%s: %s: %s", need.Result, need.Name, need.Cause))
 		}
 	}
 	return err

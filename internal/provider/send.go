@@ -24,6 +24,19 @@ const (
 	Refused // for what the request is, or who sends it
 )
 
+// statusClientClosed is what proxies and several stores answer to a request that they have cancelled.
+const statusClientClosed = 499
+
+// IsTemporary reports whether a status says that the store has failed, is busy, or has given a request up.
+// Whatever code comes with it, a write may still land, and another try may succeed.
+func IsTemporary(status int) bool {
+	switch status {
+	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests, statusClientClosed:
+		return true
+	}
+	return status >= http.StatusInternalServerError && status != http.StatusNotImplemented
+}
+
 // Error is an answer that is not a success.
 type Error struct {
 	Status  int

@@ -84,8 +84,7 @@ func isTemporary(err error) bool {
 		return false
 	}
 	f, isFault := errors.AsType[*s3store.Fault](err)
-	return errors.As(err, new(undecided)) ||
-		isFault && (f.Status == 0 || f.Throttled() || f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented)
+	return errors.As(err, new(undecided)) || (isFault && f.Unavailable())
 }
 
 // isFull reports whether a store has no room for a write.

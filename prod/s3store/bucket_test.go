@@ -215,7 +215,7 @@ func TestProbeReadsLifecycleRules(t *testing.T) {
 		{rule("Enabled", `<Filter><Prefix>da</Prefix></Filter>`, expires), "expires objects", ""},
 		{rule("Enabled", `<Filter><And><Prefix>chain/x</Prefix><ObjectSizeLessThan>5</ObjectSizeLessThan></And></Filter>`, expires), "expires objects", ""},
 		{rule("Enabled", `<Filter/>`, moves), "moves objects to class GLACIER", ""},
-		{rule("Enabled", `<Filter/>`, strings.Replace(moves, "GLACIER", "STANDARD_IA", 1)), "", ""},
+		{rule("Enabled", `<Filter/>`, strings.Replace(moves, "GLACIER", "STANDARD_IA", 1)), "", "a weekly scrub"},
 		{rule("Enabled", `<Filter/>`, strings.Replace(moves, "GLACIER", "INTELLIGENT_TIERING", 1)), "class INTELLIGENT_TIERING,", ""},
 		{rule("Enabled", `<Filter/>`, strings.Replace(moves, "GLACIER", "GLACIER_IR", 1)+moves), "class GLACIER,", ""},
 		{rule("Disabled", `<Filter/>`, expires), "", ""},

@@ -38,7 +38,7 @@ func announceChecksum(w *provider.Write, body *exec.Body, useCRC bool) error {
 
 // mayLackCRC reports whether an answer is one with which stores refuse a header that they do not know.
 func (f *Fault) mayLackCRC() bool {
-	return f.lacking() || f.Code == "InvalidArgument" || f.Code == "InvalidRequest"
+	return f.lacking() || (!f.Unavailable() && (f.Code == "InvalidArgument" || f.Code == "InvalidRequest"))
 }
 
 // isUnprotected reports whether requests to an endpoint cross a network without TLS.

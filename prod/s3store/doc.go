@@ -6,11 +6,11 @@
 //
 // # Outcomes
 //
-// outcome.go is the one table from errors to core.Outcome. Its rules: a code in
-// the server's answer counts before the status; Absent needs the code that says
-// so, since a proxy's 404 says nothing of an object; a mutation is Refused only
-// by an answer about the request itself; everything else is Unknown (C5, C12,
-// C13).
+// outcome.go is the one table from errors to core.Outcome. Its rules: a temporary
+// status is Unknown; otherwise a code counts before the status; Absent needs the
+// code that says so, since a proxy's 404 says nothing of an object; a mutation is
+// Refused only by a known answer about the request itself; everything else is
+// Unknown (C5, C12, C13). Whoever waits for a store asks Fault.Unavailable.
 //
 // Reads, deletes and pages of listings are repeated until their answer is definite (retry.go, listing.go).
 //

@@ -213,15 +213,14 @@ func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
 // closed is an outcome that nobody knows. It uses no proxy.
 func newTransport(dial dialer) *http.Transport {
 	return &http.Transport{
-		DialContext:           dial,
-		TLSHandshakeTimeout:   5 * time.Second,
-		MaxIdleConns:          1024,
-		MaxIdleConnsPerHost:   512,
-		IdleConnTimeout:       4 * time.Second, // S3 is reported to close after 5 s at the earliest.
-		ExpectContinueTimeout: time.Second,
-		DisableCompression:    true,
-		WriteBufferSize:       64 << 10,
-		ReadBufferSize:        64 << 10,
+		DialContext:         dial,
+		TLSHandshakeTimeout: 5 * time.Second,
+		MaxIdleConns:        1024,
+		MaxIdleConnsPerHost: 512,
+		IdleConnTimeout:     4 * time.Second, // S3 is reported to close after 5 s at the earliest.
+		DisableCompression:  true,
+		WriteBufferSize:     64 << 10,
+		ReadBufferSize:      64 << 10,
 	}
 }
 

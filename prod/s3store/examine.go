@@ -2,6 +2,7 @@ package s3store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,7 +12,7 @@ import (
 // Need is something that Nova relies on, and what a store has shown of it.
 type Need struct {
 	Name string
-	Err  error // nil: the store has it
+	Err  error // nil: the store has it. Only one that wraps ErrAbility shows that it does not.
 }
 
 // Examine is a thorough Probe of a server, for people. It returns every check that was run, in a fixed
@@ -21,7 +22,7 @@ func (s *Store) Examine(ctx context.Context) (needs []Need) { return s.ExamineFo
 // ExamineFor is Examine, but judges the bucket's rules by what they do to some clusters, if any are given.
 func (s *Store) ExamineFor(ctx context.Context, clusters []format.Cluster) (needs []Need) {
 	const lanes, racesPerLane = 10, 10
-	p := &probe{s: s, ctx: ctx, findings: &findings{judged: clusters}}
+	p := &probe{s: s, ctx: ctx, findings: &findings{judged: clusters, thorough: true}}
 	defer p.cleanUp()
 	_, _ = s.medium.runChecks(p) // The results have each error.
 	for _, c := range slices.Concat([]check{firstCheck}, slices.Concat(s.sequences()...)) {
@@ -33,6 +34,9 @@ func (s *Store) ExamineFor(ctx context.Context, clusters []format.Cluster) (need
 		if c.name == raceCheck.name && need.Err == nil {
 			need.Name += fmt.Sprintf(", %d times", lanes*racesPerLane)
 			need.Err = concurrently(slices.Repeat([][]check{slices.Repeat([]check{c}, racesPerLane)}, lanes), p.runApart)
+			if need.Err != nil && !errors.Is(need.Err, ErrAbility) { // A slow store cannot prove so many new connections in time.
+				need.Err = p.runApart(slices.Repeat([]check{c}, lanes*racesPerLane))
+			}
 		}
 		needs = append(needs, need)
 	}

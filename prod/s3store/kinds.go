@@ -129,11 +129,12 @@ func (e *Endpoint) useS3(c *Config) error {
 		Credentials:  c.Credentials,
 		UsePathStyle: c.URL != "" && !c.HostStyle,
 		// Nova alone decides what is sent twice.
-		Retryer:                    aws.NopRetryer{},
-		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
-		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
-		HTTPSignerV4:               newSigner(c.Now),
-		ExpressCredentials:         &sessions{e: e, byBucket: map[string]*session{}},
+		Retryer:                      aws.NopRetryer{},
+		RequestChecksumCalculation:   aws.RequestChecksumCalculationWhenRequired,
+		ResponseChecksumValidation:   aws.ResponseChecksumValidationWhenRequired,
+		ContinueHeaderThresholdBytes: -1, // Expect: 100-continue would cost each large PUT a round trip.
+		HTTPSignerV4:                 newSigner(c.Now),
+		ExpressCredentials:           &sessions{e: e, byBucket: map[string]*session{}},
 	}
 	if c.URL == "" && c.FIPS {
 		e.options.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateEnabled

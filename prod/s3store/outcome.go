@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/aws/smithy-go"
@@ -58,9 +59,24 @@ func (f *Fault) Throttled() bool {
 
 var throttling = map[string]bool{
 	"SlowDown": true, "Throttling": true, "ThrottlingException": true, "TooManyRequests": true,
-	"RequestLimitExceeded": true, "BandwidthLimitExceeded": true, "RequestThrottled": true,
+	"RequestLimitExceeded": true, "BandwidthLimitExceeded": true, "RequestThrottled": true, "KMS.ThrottlingException": true,
 	"rateLimitExceeded": true, "userRateLimitExceeded": true, // Google's, also with status 403
 	"OperationTimedOut": true, // Azure's, with status 500
+}
+
+// Unavailable reports whether the store has given no answer, or one that waiting may change. Some other
+// answers are Unknown too, such as a 404 without a code, but they point to a wrong address or setting.
+func (f *Fault) Unavailable() bool {
+	return f.Status == 0 || provider.IsTemporary(f.Status) || temporary[f.Code] || throttling[f.Code]
+}
+
+// temporary are the codes of a request that has failed or was cut short, with any status.
+var temporary = map[string]bool{
+	"InternalError": true, "ServiceUnavailable": true, "ServiceFailure": true, "Busy": true,
+	"OperationAborted": true, "ConditionalRequestConflict": true,
+	"RequestTimeout": true, "RequestTimeoutException": true, "IncompleteBody": true,
+	"RequestCanceled":  true, // Tigris's, when it sheds load
+	"ClientDisconnect": true, // R2's, with status 400
 }
 
 // conflicted reports whether a concurrent request for the same key made the store
@@ -77,12 +93,12 @@ func (f *Fault) Conflicted() bool { return f.conflicted() }
 // lacking reports whether the answer says that the server does not have the operation at
 // all.
 func (f *Fault) lacking() bool {
-	return f.Status == http.StatusNotImplemented || f.Status == http.StatusMethodNotAllowed || f.Code == "NotImplemented"
+	return f.Status == http.StatusNotImplemented || f.Status == http.StatusMethodNotAllowed || (f.Code == "NotImplemented" && !f.Unavailable())
 }
 
 // noBucket reports whether the answer says that the bucket does not exist.
 func (f *Fault) noBucket() bool {
-	return f.Code == "NoSuchBucket" || provider.Is(f.Err, provider.NoBucket)
+	return (f.Code == "NoSuchBucket" && !f.Unavailable()) || provider.Is(f.Err, provider.NoBucket)
 }
 
 // faultOf reads what a call's error says. Every error of the SDK comes through here,
@@ -101,6 +117,9 @@ func faultOf(op core.Kind, err error) *Fault {
 	var resp *smithyhttp.ResponseError
 	if errors.As(err, &resp) {
 		f.Status = resp.HTTPStatusCode()
+		if strings.HasPrefix(resp.Response.Status, "200") { // The SDK gives an error inside a 200 the number 500.
+			f.Status = http.StatusOK
+		}
 	}
 	var api smithy.APIError
 	if errors.As(err, &api) && f.Status != 0 {
@@ -124,7 +143,7 @@ func outcome(f *Fault) core.Outcome {
 	if b, ok := errors.AsType[backendError](f.Err); ok && b.absent {
 		return core.Absent
 	}
-	if f.Status == 0 || f.Status == http.StatusTooManyRequests {
+	if f.Unavailable() {
 		return core.Unknown
 	}
 	if answer, ok := errors.AsType[*provider.Error](f.Err); ok {
@@ -156,8 +175,8 @@ func byCause(op core.Kind, c provider.Cause) core.Outcome {
 	return core.Unknown
 }
 
-// byCode judges by S3's code. It counts before the status: an error inside a 200
-// has only a code (C13).
+// byCode judges by S3's code. It counts before a status that is not temporary: an error inside
+// a 200 has only a code (C13).
 func byCode(f *Fault) (core.Outcome, bool) {
 	switch f.Code {
 	case "":
@@ -195,26 +214,25 @@ func byCode(f *Fault) (core.Outcome, bool) {
 			return core.Damaged, true
 		}
 		return core.Refused, true
-	case "InternalError", "ServiceUnavailable", "ServiceFailure", "RequestTimeout", "RequestTimeoutException",
-		"OperationAborted", "ConditionalRequestConflict", "Busy":
-		return core.Unknown, true
 	}
-	if throttling[f.Code] {
-		return core.Unknown, true
-	}
-	// A code that names what is wrong with the request: AccessDenied (an expired
-	// signature too), NoSuchBucket, InvalidPart, EntityTooSmall, NotImplemented …
-	if f.Status >= 300 && f.Status < 500 || f.Status == http.StatusNotImplemented || refusing[f.Code] {
+	redirects, blamesRequest := f.Status/100 == 3, f.Status/100 == 4
+	// Refused promises that a write will never land, which a code that Nova does not know cannot prove.
+	isHarmless := !(&core.Op{Kind: f.Op}).Mutates()
+	if refusing[f.Code] || redirects || (blamesRequest && (isHarmless || namesMistake.MatchString(f.Code))) {
 		return core.Refused, true
 	}
 	return 0, false
 }
 
+// namesMistake matches the codes that say what is wrong with a request, its credentials or its bucket.
+var namesMistake = regexp.MustCompile(`Invalid|Malformed|Missing|Unsupported|NotSupported|NoSuch|Too(Large|Long)|QuotaExceeded|` +
+	`^(Authorization|ExpiredToken|TokenRefreshRequired|IllegalLocation|KMS\.(NotFound|Disabled|AccessDenied))`)
+
 // refusing are codes that refuse a request even where the status does not say so.
 var refusing = map[string]bool{"AccessDenied": true, "NoSuchBucket": true, "NotImplemented": true, "InvalidRequest": true,
 	"InvalidArgument": true, "MalformedXML": true, "InvalidPart": true, "InvalidPartOrder": true, "EntityTooSmall": true}
 
-// byStatus judges an answer without a code, which may be a proxy's. HEAD's
+// byStatus judges an answer without a known code, which may be a proxy's. HEAD's
 // answers never have one; Stat asks again before it believes a 404.
 func byStatus(f *Fault) core.Outcome {
 	switch f.Status {

@@ -3,6 +3,7 @@ package s3store_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -96,6 +97,15 @@ func TestOutcomes(t *testing.T) {
 		{400, "EntityTooSmall", [12]core.Outcome{unk, ref, ref, ref, ref, ref, ref, ref, ref, ref, ref, ref}},
 		{400, "", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
 		{408, "", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
+		{408, "RequestCanceled", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
+		{499, "Unheard", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
+		{400, "ClientDisconnect", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
+		{400, "IncompleteBody", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
+		{504, "NoSuchKey", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
+		{500, "InvalidRequest", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
+		{400, "Unheard", [12]core.Outcome{unk, ref, ref, unk, unk, unk, unk, unk, unk, ref, ref, unk}},
+		{403, "Unheard", [12]core.Outcome{ref, ref, ref, ref, ref, ref, ref, ref, ref, ref, ref, ref}},
+		{400, "KMS.NotFoundException", [12]core.Outcome{unk, ref, ref, ref, ref, ref, ref, ref, ref, ref, ref, ref}},
 		{429, "10058", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
 		{429, "", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
 		{500, "InternalError", [12]core.Outcome{unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk, unk}},
@@ -265,5 +275,17 @@ func TestRequestsOnTheWire(t *testing.T) {
 		if rs, err := s.Delete(t.Context(), []string{"a", "b"}); rs[0].Outcome != core.Refused || rs[1].Outcome != core.Refused {
 			t.Error(rs, err)
 		}
+	}
+}
+
+func TestALargePutDoesNotWaitForContinue(t *testing.T) {
+	s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) {
+		if n, err := io.Copy(io.Discard, r.Body); err != nil || r.Header.Get("Expect") != "" {
+			t.Errorf("a PUT of %d bytes expects %q: %v", n, r.Header.Get("Expect"), err)
+		}
+		w.Header().Set("Etag", "tag")
+	})
+	for _, op := range []core.Op{core.Create(obj, nil, soon()), core.UploadPart(obj, "u", 1, nil, soon())} {
+		do(t, s, op, body(strings.Repeat("x", 4<<20)), core.OK)
 	}
 }

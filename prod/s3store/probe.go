@@ -182,9 +182,10 @@ type probe struct {
 
 // findings is shared by the sequences of one Probe.
 type findings struct {
-	results sync.Map         // a Need by its name
-	judged  []format.Cluster // whose folders the settings must suit; none: the endpoint's own
-	quiet   bool             // the settings are only read: the caller reports or refuses them
+	results  sync.Map         // a Need by its name
+	judged   []format.Cluster // whose folders the settings must suit; none: the endpoint's own
+	quiet    bool             // the settings are only read: the caller reports or refuses them
+	thorough bool             // settings that the store has failed to send are an error, and not only a warning
 
 	mu   sync.Mutex
 	keys []string  // to delete at the end

@@ -51,6 +51,7 @@ func (p *probe) writes() error {
 	switch {
 	case f.noBucket():
 		return fmt.Errorf("%w: there is no such bucket: create it", ErrAbility)
+	case f.Unavailable():
 	case f.Code == "AccessDenied", provider.Is(err, provider.Refused):
 		return fmt.Errorf("%w: %s: %w", ErrAbility, p.s.e.about.Permissions, f)
 	}
@@ -64,31 +65,42 @@ func (p *probe) inspectS3(string) (found provider.Settings, err error) {
 	if onlyReads {
 		found.VersionsUnread = !p.readVersioning()
 	}
-	found.Expiring, err = p.readRules()
+	found.Expiring, found.Costly, err = p.readRules()
 	known := err == nil || faultOf(core.KList, err).noRules()
 	p.rememberRules(known)
 	found.Versions = p.keptVersions()
-	if err == nil {
+	if known {
 		return found, nil
 	}
 	f := faultOf(core.KList, err)
 	unanswered, decidesStart := outcome(f) == core.Unknown, p.s.judge(found, p.inUse()).refusal != nil
-	if unanswered && (onlyReads || decidesStart) {
+	if unanswered && (onlyReads || decidesStart || p.thorough) {
 		return found, f
 	}
-	// A start takes any other answer for that of a server without rules. Only a definite one ends an alert.
-	found.DangersUnread = unanswered || f.Status == http.StatusForbidden || (p.quiet && !known)
+	found.DangersUnread = true
 	found.VersionsUnread = found.VersionsUnread || unanswered
-	if found.DangersUnread && !p.quiet {
-		p.s.e.log.Warn("cannot check whether a lifecycle rule expires objects of this bucket: allow s3:GetLifecycleConfiguration (s3express: for a directory bucket), or make sure that there is none",
+	if !p.quiet {
+		p.s.e.log.Warn("cannot check whether a lifecycle rule expires objects of this bucket: "+p.adviceForRules(f),
 			"store", string(p.s.name), "bucket", p.s.bucket, "err", f)
 	}
 	return found, nil
 }
 
+// adviceForRules says what to do about lifecycle rules that could not be read.
+func (p *probe) adviceForRules(f *Fault) string {
+	const byHand = "make sure that there is none"
+	switch {
+	case f.Status != http.StatusForbidden:
+		return byHand
+	case strings.Contains(p.s.e.url, ".r2.cloudflarestorage.com"):
+		return "R2 does not show the rules to a token for single buckets, so " + byHand
+	}
+	return "allow s3:GetLifecycleConfiguration (s3express: for a directory bucket), or " + byHand
+}
+
 // noRules reports whether the answer is that of a bucket without lifecycle rules, or of a server without any.
 func (f *Fault) noRules() bool {
-	return f.lacking() || (f.Status == http.StatusNotFound && !f.noBucket())
+	return f.lacking() || (f.Status == http.StatusNotFound && strings.HasPrefix(f.Code, "NoSuchLifecycle"))
 }
 
 // rememberRules stores p.rules if they are known. Otherwise a running server judges versioning by those
@@ -103,13 +115,13 @@ func (p *probe) rememberRules(known bool) {
 	}
 }
 
-// readRules sets p.rules, and describes those that take live objects away.
-func (p *probe) readRules() (dangers []string, _ error) {
+// readRules sets p.rules, and describes those that take live objects away, or make them costly to read.
+func (p *probe) readRules() (dangers, costs []string, _ error) {
 	out, err := repeatFor(p.ctx, core.KList, func(ctx context.Context) (*s3.GetBucketLifecycleConfigurationOutput, error) {
 		return p.s.e.client.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &p.s.bucket})
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for i := range out.Rules {
 		r := &out.Rules[i]
@@ -119,10 +131,14 @@ func (p *probe) readRules() (dangers []string, _ error) {
 		if does := ruleEffect(r); does != "" {
 			dangers = append(dangers, fmt.Sprintf("its lifecycle rule %q %s, and would take live data: "+
 				"remove the rule, or limit it to a prefix that is not Nova's", aws.ToString(r.ID), does))
+		} else if len(r.Transitions) > 0 {
+			costs = append(costs, fmt.Sprintf("lifecycle rule %q moves Nova's objects to class %s, which has retrieval fees and a minimum duration: "+
+				"a weekly scrub (nova verify) reads every record, and then costs more than the class saves",
+				aws.ToString(r.ID), r.Transitions[len(r.Transitions)-1].StorageClass))
 		}
 		p.rules = append(p.rules, r)
 	}
-	return dangers, nil
+	return dangers, costs, nil
 }
 
 // readableClasses need no restore before a read. An unknown class may be an archive, and

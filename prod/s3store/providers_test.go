@@ -1,6 +1,7 @@
 package s3store_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -70,7 +71,7 @@ func provider(t *testing.T, c s3store.Config, first quirk) (*s3store.Store, *lin
 	}))
 	t.Cleanup(srv.Close)
 	log := &lines{}
-	c.URL, c.Dial, c.Log = "http://store.test", dialOnly(srv), slog.New(slog.NewTextHandler(log, nil))
+	c.URL, c.Dial, c.Log = cmp.Or(c.URL, "http://store.test"), dialOnly(srv), slog.New(slog.NewTextHandler(log, nil))
 	c.Cluster = format.Cluster{ID: s3store.NewID(), Name: "test"}
 	s := connect(t, c, s3store.Bucket{Name: "quirks"})
 	must(t, s.WriteCluster(t.Context(), c.Cluster))

@@ -17,6 +17,15 @@ type Verdict struct {
 	Dangers []string // would take live objects, or prevent their deletion
 	Cost    string   // unless empty: deleted records are kept for ever
 	refusal error    // why no process may start
+	ofRules bool     // lifecycle rules are among the causes of the refusal
+}
+
+// refusalOfServer adds the flag that only a cluster's own processes heed, and no check or copy.
+func (v Verdict) refusalOfServer() error {
+	if !v.ofRules {
+		return v.refusal
+	}
+	return fmt.Errorf("%w. To accept the risk of such a rule, as while you move the records away, give a server --s3-allow-unsafe-lifecycle", v.refusal)
 }
 
 // judge decides about a bucket's settings: for a start, for nova bucket check, and for a running server.
@@ -25,8 +34,7 @@ func (s *Store) judge(found provider.Settings, inUse bool) Verdict {
 	v := Verdict{Dangers: slices.Concat(found.Expiring, found.Unsafe)}
 	refused := slices.Clone(found.Unsafe)
 	if len(found.Expiring) > 0 && !s.e.allowUnsafeLifecycle {
-		refused = append(refused, strings.Join(found.Expiring, "; ")+
-			". To accept that risk, as while you move the records away, give a server --s3-allow-unsafe-lifecycle")
+		refused, v.ofRules = append(refused, found.Expiring...), true
 	}
 	if found.Versions != "" && !s.e.allowVersioning {
 		conjunction := "or"
@@ -83,7 +91,7 @@ func (s *Store) CheckNew(ctx context.Context, c format.Cluster) error {
 	defer cancel()
 	scratch := s.e.root + c.ID + "/" + ProbePrefix + strings.ToLower(rand.Text())
 	found, err := s.e.inspect(&probe{s: s, ctx: ctx, findings: &findings{judged: []format.Cluster{c}, quiet: true}}, scratch)
-	if refusal := s.judge(found, false).refusal; err == nil && refusal != nil {
+	if refusal := s.judge(found, false).refusalOfServer(); err == nil && refusal != nil {
 		return fmt.Errorf("store %s (%s): %s: %w", s.name, s.place(), settingsCheck.name, refusal)
 	}
 	return nil
@@ -132,6 +140,9 @@ func (p *probe) settings() error {
 	}
 	for _, text := range found.Unseen {
 		p.s.e.log.Info(text, "bucket", p.s.bucket)
+	}
+	if isID(p.s.e.cluster.ID) {
+		return v.refusalOfServer()
 	}
 	return v.refusal
 }

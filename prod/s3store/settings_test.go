@@ -62,6 +62,7 @@ func TestOnlyADefiniteAnswerMeansNoRules(t *testing.T) {
 	}{
 		{404, "NoSuchLifecycleConfiguration", true}, {405, "MethodNotAllowed", true}, {501, "NotImplemented", true}, {400, "NotImplemented", true},
 		{404, "NoSuchBucket", false}, {400, "ExpiredToken", false}, {403, "AccessDenied", false},
+		{404, "", false}, {408, "RequestCanceled", false},
 	} {
 		set(versioned(expiringRule+ofVersions, nil))
 		_, err := s.Dangers(t.Context())
@@ -72,6 +73,23 @@ func TestOnlyADefiniteAnswerMeansNoRules(t *testing.T) {
 		_, err = s.Dangers(t.Context())
 		if v := s.Verdict(); (len(v.Dangers) == 0) != c.none || (v.Cost != "") != c.none {
 			t.Errorf("after %d %s: %+v, %v", c.status, c.code, v, err)
+		}
+	}
+}
+
+func TestAStartWarnsOfRulesThatItCannotRead(t *testing.T) {
+	for _, c := range []struct {
+		status             int
+		code, host, advice string
+	}{
+		{400, "InvalidRequest", "store.test", "bucket: make sure"},
+		{408, "RequestCanceled", "store.test", "bucket: make sure"},
+		{403, "AccessDenied", "store.test", "allow s3:GetLifecycleConfiguration"},
+		{403, "AccessDenied", "account.r2.cloudflarestorage.com.test", "a token for single buckets"},
+	} {
+		s, log := provider(t, s3store.Config{URL: "http://" + c.host, SinglePut: true}, refusing(c.status, c.code, ofRules))
+		if _, err := s.Probe(t.Context()); err != nil || log.saying(c.advice) != 1 {
+			t.Errorf("after %d %s, %d warnings say %q: %v", c.status, c.code, log.saying(c.advice), c.advice, err)
 		}
 	}
 }

@@ -167,7 +167,7 @@ func classify(err error) start.Failure {
 	fault, ofStore := errors.AsType[*s3store.Fault](err)
 	_, changed := metastoreBy(err)
 	switch {
-	case errors.Is(err, ErrUnreachable), ofStore && (fault.Status == 0 || fault.Status >= http.StatusInternalServerError || fault.Throttled()):
+	case errors.Is(err, ErrUnreachable), ofStore && fault.Unavailable():
 		return start.Unanswered
 	case changed, errors.Is(err, daemon.ErrReplaced), errors.Is(err, locks.ErrLost), errors.Is(err, errFailedRead), daemon.IsTransient(err),
 		s2.HasCode(err, s2.CodeUnavailable): // From an init file.

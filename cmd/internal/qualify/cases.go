@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/shipped"
 	"nova/prod/exec"
 	"nova/prod/s3store"
 	"nova/scenarios"
@@ -53,6 +54,7 @@ type suite struct {
 	running        string
 	failures       []error
 	unanswered     atomic.Bool // an operation of the running case
+	refuted        bool        // a case has failed although each of its operations was answered
 }
 
 func (s *suite) Do(op core.Op) core.Reply   { return s.perform(op) }
@@ -70,7 +72,7 @@ func (c *check) runCases(ctx context.Context) error {
 	_, _ = rand.Read(s.blob) // It never fails.
 	first, second := c.stores[0], c.stores[1]
 	driver, err := exec.New(exec.Options{
-		Dials: core.SpecDials(), Meta: s, Blobs: s, Sinks: s, Log: slog.New(slog.DiscardHandler),
+		Dials: shipped.Dials(), Meta: s, Blobs: s, Sinks: s, Log: slog.New(slog.DiscardHandler),
 		Stores: map[core.Store]exec.ObjectStore{first.Name(): first, second.Name(): second},
 	})
 	if err != nil {
@@ -93,6 +95,9 @@ func (c *check) runCases(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+	if len(s.failures) > 0 && !s.refuted {
+		return undecided{errors.Join(s.failures...)}
+	}
 	return errors.Join(s.failures...)
 }
 
@@ -110,6 +115,7 @@ func (s *suite) run(one scenarios.Case, folder string, stores [2]core.Store) {
 			Blob: func(off, n int64) string { return string(s.blob[off : off+n]) },
 		})
 		if len(s.failures) == earlier || !s.unanswered.Load() {
+			s.refuted = s.refuted || len(s.failures) > earlier
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/shipped"
 	"nova/prod/s3store"
 )
 
@@ -44,7 +45,21 @@ const (
 	OK     Result = "ok"
 	Failed Result = "failed"
 	Unused Result = "unused" // the store lacks it, and Nova does without
+	// Unknown is no verdict: the store has given no definite answer in time. The check does not pass.
+	Unknown Result = "unknown"
 )
+
+// undecided is the error of a need that the store's answers have neither shown nor refuted.
+type undecided struct{ error }
+
+func isUndecided(err error) bool {
+	if errors.Is(err, s3store.ErrAbility) {
+		return false
+	}
+	fault, ofStore := errors.AsType[*s3store.Fault](err)
+	ranOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	return ranOut || (ofStore && fault.Unavailable()) || errors.As(err, new(undecided))
+}
 
 const (
 	firstAnswerWithin = 30 * time.Second
@@ -104,12 +119,15 @@ func (c *check) need(name string, err error) bool {
 	switch {
 	case errors.Is(err, s3store.ErrUploads):
 		n.Result, n.Cause = Unused, "multipart uploads are missing or unsafe here, so Nova sends each object in one request"
+	case isUndecided(err):
+		n.Result, n.Cause = Unknown, err.Error()
+		c.report.Passed = false
 	case err != nil:
 		n.Result, n.Cause = Failed, strings.TrimPrefix(err.Error(), s3store.ErrAbility.Error()+": ")
 		c.report.Passed = false
 	}
 	c.report.Needs = append(c.report.Needs, n)
-	return n.Result != Failed
+	return n.Result == OK || n.Result == Unused
 }
 
 func (c *check) prepare(ctx context.Context) (err error) {
@@ -141,6 +159,9 @@ func (c *check) examine(ctx context.Context) {
 	defer cancel()
 	first := c.stores[0]
 	for _, n := range first.ExamineFor(ctx, c.clusters) {
+		if n.Err != nil && !errors.Is(n.Err, s3store.ErrAbility) {
+			n.Err = undecided{n.Err}
+		}
 		c.need(n.Name, n.Err)
 	}
 	if ahead, known := first.Endpoint().Skew(); known {
@@ -158,7 +179,7 @@ func (c *check) examine(ctx context.Context) {
 }
 
 func checkSkew(ahead core.Ms) error {
-	if most := core.SpecDials().Skew; max(ahead, -ahead) > most {
+	if most := shipped.Dials().Skew; max(ahead, -ahead) > most {
 		return fmt.Errorf("the store's clock and this machine's differ by %d s, and %d s are allowed: synchronize both", max(ahead, -ahead)/1000, most/1000)
 	}
 	return nil

@@ -274,9 +274,9 @@ func errorOf(answer *http.Response) *provider.Error {
 	}
 	cause, known := causes[bloberror.Code(e.Code)]
 	switch {
+	case provider.IsTemporary(e.Status):
 	case known:
 		e.Cause = cause
-	case e.Status == http.StatusRequestTimeout, e.Status == http.StatusTooManyRequests, e.Status >= http.StatusInternalServerError:
 	case e.Code != "", e.Status == http.StatusUnauthorized, e.Status == http.StatusForbidden:
 		e.Cause = provider.Refused
 	}

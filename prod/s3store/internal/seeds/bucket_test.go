@@ -53,7 +53,9 @@ type fault string
 const (
 	lostRequest  fault = "lost request"
 	lostAnswer   fault = "lost answer"
-	failsAfter   fault = "500 after the effect"
+	failsAfter   fault = "a temporary error after the effect"
+	failsBefore  fault = "a temporary error"
+	unheardOf    fault = "a write lands, and gets a code that Nova does not know"
 	busy         fault = "503"
 	proxyMisses  fault = "a proxy's 404"
 	bodyBreaks   fault = "the body breaks off"
@@ -67,7 +69,7 @@ const (
 	bucketIsGone fault = "the bucket is missing"
 )
 
-var faults = []fault{lostRequest, lostAnswer, failsAfter, busy, proxyMisses, bodyBreaks, fewerBytes, otherBytes, noTotal, noToken,
+var faults = []fault{lostRequest, lostAnswer, failsAfter, failsBefore, unheardOf, busy, proxyMisses, bodyBreaks, fewerBytes, otherBytes, noTotal, noToken,
 	keyFails, keyLeftOut, denied, bucketIsGone}
 
 // bucket is a store in maps, and the transport to it. Its keys are complete.
@@ -80,12 +82,14 @@ type bucket struct {
 	objects map[string]string
 	uploads map[string]*upload // by id
 	begun   int                // uploads
+	expires bool               // a lifecycle rule deletes all objects
 
-	fault         fault // of the present operation; or ""
-	skip, hits    int   // requests that the fault spares first, and then hits
-	present       fault // of the present request
-	spoiled       bool  // the fault has hit a request
-	refusedCreate bool  // the last one, by a quirk
+	fault         fault   // of the present operation; or ""
+	failure       refusal // of failsBefore and failsAfter
+	skip, hits    int     // requests that the fault spares first, and then hits
+	present       fault   // of the present request
+	spoiled       bool    // the fault has hit a request
+	refusedCreate bool    // the last one, by a quirk
 }
 
 type upload struct {
@@ -118,6 +122,8 @@ func (b *bucket) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errBroken
 	case b.injects(busy):
 		w.WriteHeader(http.StatusServiceUnavailable)
+	case b.injects(failsBefore):
+		b.refuse(w, b.failure)
 	case b.injects(proxyMisses):
 		w.WriteHeader(http.StatusNotFound)
 	case b.injects(denied):
@@ -132,7 +138,11 @@ func (b *bucket) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if b.injects(failsAfter) {
 		w = httptest.NewRecorder()
-		b.refuse(w, internalError)
+		b.refuse(w, b.failure)
+	}
+	if writes := r.Method != http.MethodGet && r.Method != http.MethodHead; writes && b.isS3() && b.injects(unheardOf) {
+		w = httptest.NewRecorder()
+		b.refuse(w, refusal{status: 400, s3: "UpstreamGone"})
 	}
 	answer, text := w.Result(), w.Body.String()
 	answer.Request = r
@@ -177,6 +187,16 @@ var (
 	invalidRequest = refusal{status: 400, s3: "InvalidRequest"}
 	notImplemented = refusal{status: 501, s3: "NotImplemented"}
 )
+
+// failures are the answers of a store that has failed, or has given a request up.
+var failures = []refusal{
+	internalError,
+	{408, "RequestCanceled", "requestTimeout", "RequestCanceled", ""},
+	{499, "ClientClosedRequest", "clientClosedRequest", "ClientClosedRequest", ""},
+	{504, "NoSuchKey", "notFound", "BlobNotFound", ""},
+	{status: 400, s3: "ClientDisconnect"},
+	{status: 400, s3: "IncompleteBody"},
+}
 
 func (b *bucket) isS3() bool { return b.kind == plainS3 || b.kind == directoryS3 }
 

@@ -20,6 +20,12 @@ func (b *bucket) serveS3(w http.ResponseWriter, r *http.Request, body string) {
 	key, q := strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/bucket"), "/"), r.URL.Query()
 	_, exists := b.objects[key]
 	switch isListing := key == "" && r.Method == http.MethodGet; {
+	case q.Has("versioning"):
+		say(w, "<VersioningConfiguration/>")
+	case q.Has("lifecycle") && b.expires:
+		say(w, "<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>")
+	case q.Has("lifecycle"):
+		b.refuse(w, refusal{status: 404, s3: "NoSuchLifecycleConfiguration"})
 	case isListing && b.kind == directoryS3 && (q.Has("start-after") || !strings.HasSuffix("/"+q.Get("prefix"), "/")):
 		b.refuse(w, invalidRequest)
 	case isListing && q.Has("uploads"):
@@ -163,6 +169,10 @@ func (b *bucket) serveGoogle(w http.ResponseWriter, r *http.Request, body string
 	}
 	answer := json.NewEncoder(w) // It cannot fail.
 	switch _, exists := b.objects[key]; {
+	case strings.HasSuffix(r.URL.Path, "/b/bucket") && b.expires:
+		say(w, `{"lifecycle": {"rule": [{"action": {"type": "Delete"}}]}}`)
+	case strings.HasSuffix(r.URL.Path, "/b/bucket"):
+		say(w, "{}")
 	case r.Method == http.MethodPost:
 		if key, text := splitUpload(r, body); b.create(w, key, text, q.Get("ifGenerationMatch") == "0") {
 			_ = answer.Encode(describe(key))

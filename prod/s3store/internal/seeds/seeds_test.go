@@ -42,6 +42,9 @@ func TestSeedsOfAdapters(t *testing.T) {
 			c.Step("upload", 1, s.upload)
 			c.Step("list uploads", 1, s.findUploads)
 		}
+		if s.kind != azureBlobs { // Azure does not show its rules.
+			c.Step("read the rules", 1, s.readRules)
+		}
 		c.Run(func() {})
 	}))
 }
@@ -112,6 +115,9 @@ func (s *seed) withFault(isRepeated bool, do func()) (allowed []core.Outcome) {
 	s.fault, s.hits, s.spoiled, s.refusedCreate = "", 0, false, false
 	if steptest.Pick(s.Case, "has a fault", false, true) {
 		s.fault, s.skip, s.hits = steptest.Pick(s.Case, "fault", faults...), steptest.Pick(s.Case, "after requests", 0, 0, 1, 2), steptest.Pick(s.Case, "for requests", math.MaxInt, 1)
+	}
+	if s.fault == failsBefore || s.fault == failsAfter {
+		s.failure = steptest.Pick(s.Case, "failure", failures...)
 	}
 	once := s.hits == 1
 	do()
@@ -281,4 +287,16 @@ func (s *seed) findUploads() {
 		slices.SortFunc(got.Items, func(a, b core.Item) int { return strings.Compare(a.Upload, b.Upload) })
 		return got, err
 	})
+}
+
+// readRules may follow a change of the rules. A read that fails leaves the verdict as it was.
+func (s *seed) readRules() {
+	isUnsafe := func() bool { return len(s.store.Verdict().Dangers) > 0 }
+	before := isUnsafe()
+	s.expires = steptest.Pick(s.Case, "a rule expires objects", true, false)
+	var err error
+	mayFail := s.withFault(true, func() { _, err = s.store.Dangers(s.Context()) }) != nil
+	if isKept := mayFail && isUnsafe() == before; isUnsafe() != s.expires && !isKept {
+		s.Fatalf("only the bucket's own rules may decide its verdict: it is unsafe: %t, and counts as unsafe: %t; %v", s.expires, isUnsafe(), err)
+	}
 }
