@@ -101,3 +101,24 @@ func testWhatBudgetsAreChargedFor(t *testing.T) {
 		t.Errorf("1000 deletes: charged %d requests for %d batches", r, len(f.a.deletes))
 	}
 }
+
+func TestOnlyLastingThrottlingSlowsAnIdleBudgetDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(1000, 64)
+		sentIn := func(long time.Duration, answer error) (n int) {
+			for began := time.Now(); time.Since(began) < long && b.Wait(t.Context(), 1) == nil; n++ {
+				b.noteAnswer(answer == nil, answer)
+			}
+			return n
+		}
+		time.Sleep(time.Minute)
+		b.noteAnswer(false, slowDown{})
+		if n := sentIn(10*time.Second, nil); n < 5000 {
+			t.Errorf("one 503 leaves %d requests in ten seconds, of 10,000", n)
+		}
+		sentIn(20*time.Second, slowDown{})
+		if b.Rate() != budgetMinRate {
+			t.Errorf("after 20 s of them the rate is %.1f", b.Rate())
+		}
+	})
+}
