@@ -24,7 +24,7 @@ const connectTimeout = 5 * time.Second
 func (c *Config) hosts() ([]*pgconn.Config, error) {
 	all, err := pgconn.ParseConfig(c.URL)
 	if err != nil {
-		return nil, malformed(parseProblem(err))
+		return nil, unparsed(parseProblem(err))
 	}
 	all.ConnectTimeout = cmp.Or(all.ConnectTimeout, connectTimeout)
 	first := &pgconn.FallbackConfig{Host: all.Host, Port: all.Port, TLSConfig: all.TLSConfig}
@@ -51,7 +51,7 @@ func (c *Config) hosts() ([]*pgconn.Config, error) {
 			host.Fallbacks = append(host.Fallbacks, try)
 			continue
 		}
-		host = all.Copy()
+		host = new(*all) // Copy would lose the client certificate, which pgx finds by the address of a TLSConfig.
 		host.Host, host.Port, host.TLSConfig, host.Fallbacks = try.Host, try.Port, try.TLSConfig, nil
 		host.Password = cmp.Or(password, c.passwordFor(host))
 		hosts = append(hosts, host)
@@ -121,6 +121,15 @@ func takeClientSettings(settings map[string]string, tries []*pgconn.FallbackConf
 		}
 	}
 	return nil
+}
+
+// unparsed adds advice for the files of TLS, which pgx reads while it parses a URL.
+func unparsed(problem string) error {
+	if !strings.Contains(problem, "TLS, ") {
+		return malformed(problem)
+	}
+	return fmt.Errorf("%w. Certificates and keys must be readable PEM files, and an encrypted key "+
+		"must be in the format of openssl pkey -traditional", malformed(problem))
 }
 
 func malformed(problem string) error {
@@ -211,7 +220,7 @@ func (c *Config) explainLogin(err error) error {
 	case code == codePassword || poolerSays("authentication failed"):
 		return fmt.Errorf("%s: check the user, and the password in PGPASSWORD, the password file or the URL", cause)
 	case code == codeLogin:
-		return fmt.Errorf("%s: check the user, sslmode and the server's pg_hba.conf", cause)
+		return fmt.Errorf("%s: check the user, sslmode, sslcert and the server's pg_hba.conf", cause)
 	case code == codeNoDatabase || poolerSays("no such database"):
 		return fmt.Errorf("%s: check its name, or run CREATE DATABASE", cause)
 	case code == codeNoRight:

@@ -154,6 +154,19 @@ func testVacuumBlocker(t *testing.T, s *pgtest.Server, config Config) {
 		return who
 	}
 	await(t, "the report is named", func() bool { return strings.HasSuffix(blocker(), "user guest (report)") })
+
+	guest.config = &Config{URL: asGuest(s) + "&application_name=forgotten"}
+	writer, err := guest.connect(t.Context())
+	must(t, err)
+	_, err = writer.script("BEGIN; SELECT txid_current()")
+	must(t, err)
+	for range 10 {
+		blocker()
+	}
+	_, err = report.script("COMMIT; BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1") // It inherits the writer's age.
+	must(t, err)
+	await(t, "the writer is named", func() bool { return strings.HasSuffix(blocker(), "user guest (forgotten)") })
+	writer.close()
 	report.close()
 	await(t, "nobody is named", func() bool { return blocker() == "" })
 }

@@ -78,12 +78,24 @@ func (d *Database) checkVacuum() {
 	}
 }
 
+// blockersSQL lists what keeps dead rows, each with its age in transactions. Every snapshot inherits the age
+// of the oldest writer, and an ordinary role cannot see since when another's transaction runs.
+const blockersSQL = `SELECT format('process %s of user %s (%s)', pid, usename, application_name), age, is_snapshot
+	FROM pg_stat_activity, LATERAL (VALUES (age(backend_xid), false), (age(backend_xmin), true)) held (age, is_snapshot)
+	WHERE usename IS NOT NULL AND pid <> pg_backend_pid() AND coalesce(xact_start < now() - interval '1 s', true)
+		AND (NOT is_snapshot OR datname IS NULL OR datname = current_database())
+	UNION ALL SELECT 'replication slot ' || slot_name, age(xmin), true FROM pg_replication_slots
+	UNION ALL SELECT 'prepared transaction ' || gid, age(transaction), false FROM pg_prepared_xacts`
+
+// vacuumBlocker names the oldest blocker, and a writer before the snapshots of its age. The schema's
+// function vacuum_blocker cannot tell those apart, and remains for earlier releases.
 func (d *Database) vacuumBlocker(transactions int64) (string, error) {
-	rows, err := d.call(d.life, d.upkeep, request{function: "vacuum_blocker", args: [][]byte{bigint(transactions)}})
-	if err != nil {
+	rows, err := d.inspect(d.life, d.upkeep, fmt.Sprintf(
+		"SELECT who FROM (%s) blockers (who, age, is_snapshot) WHERE age > %d ORDER BY age DESC, is_snapshot, who LIMIT 1", blockersSQL, transactions))
+	if err != nil || len(rows) == 0 {
 		return "", err
 	}
-	return rows[0][1], nil
+	return rows[0][0], nil
 }
 
 // VacuumNote names what held back vacuum within the last minute, or returns "". It sends nothing.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -100,6 +101,12 @@ func (s *Server) SQL(sql string) string {
 		s.tb.Fatalf("%s: %v", sql, err)
 	}
 	return value
+}
+
+// Psql runs a statement with psql, in the test's environment and directory.
+func (s *Server) Psql(url, sql string) (output string, _ error) {
+	out, err := exec.Command(s.find("psql"), "--no-psqlrc", "--no-password", "--dbname", url, "--command", sql).CombinedOutput()
+	return string(out), err
 }
 
 // Await repeats a query until it returns a value.
