@@ -33,13 +33,17 @@ const staleBackups = 12
 
 // backups lists the backups in the stores that answer in time.
 func (o *Overview) backups(ctx context.Context) (b Backups, all outlook, err error) {
-	all.Outlook = erasure.Of(&o.Dials, &backup.List{}, daemon.WallClock())
+	all.dials, err = o.auditorsDials(ctx)
+	all.Outlook = erasure.Of(&all.dials, &backup.List{}, daemon.WallClock())
 	b.UndoWindow = o.Dials.ReadGrace
+	if err != nil {
+		return b, all, err
+	}
 	generation, _, err := decoded(ctx, o, keys.GenerationKey, format.DecodeNumber)
 	if err != nil || len(o.stores) == 0 {
 		return b, all, err
 	}
-	options := exec.Options{Dials: core.SpecDials(), Stores: map[core.Store]exec.ObjectStore{}, Log: slog.New(slog.DiscardHandler), Tries: 1}
+	options := exec.Options{Dials: daemon.DefaultDials(), Stores: map[core.Store]exec.ObjectStore{}, Log: slog.New(slog.DiscardHandler), Tries: 1}
 	if options.Meta, err = o.meta.Session(options.Dials.SessionTTL, options.Log); err != nil {
 		return b, all, err
 	}
@@ -71,7 +75,7 @@ func (o *Overview) backups(ctx context.Context) (b Backups, all outlook, err err
 			return v != core.Working
 		}), options)
 	}
-	all.Outlook = erasure.Of(&o.Dials, &list, all.Now)
+	all.Outlook = erasure.Of(&all.dials, &list, all.Now)
 	all.holds = daemon.ReadHolds(&list, inUse, func(step exec.StepFunc) {
 		_ = exec.Run(ctx, step, options) // A hold that is not read has no name.
 	})

@@ -14,6 +14,7 @@ import (
 // outlook is what deletion depends on, with the holds by name.
 type outlook struct {
 	erasure.Outlook
+	dials core.Dials // of the auditors
 	holds []daemon.Held
 }
 

@@ -1,9 +1,11 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
+	"nova/core"
 	"nova/prod/daemon"
 	"nova/prod/internal/roster"
 )
@@ -38,4 +40,18 @@ func (o *Overview) servers(ctx context.Context) (all []Server, problems []string
 		}
 	}
 	return all, roster.Problems(members, daemon.WallClock()), err
+}
+
+// auditorsDials returns the dials with the longest backup interval of the running auditors. The
+// overview's own counts for an auditor that publishes none, and while none runs.
+func (o *Overview) auditorsDials(ctx context.Context) (core.Dials, error) {
+	dials, longest := o.Dials.InProduction(), core.Ms(0)
+	members, err := roster.Read(ctx, o.meta)
+	for _, m := range members {
+		if m.Audits {
+			longest = max(longest, cmp.Or(m.BackupEvery, dials.BackupEvery))
+		}
+	}
+	dials.BackupEvery = cmp.Or(longest, dials.BackupEvery)
+	return dials, err
 }

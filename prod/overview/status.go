@@ -175,7 +175,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	s.Usage.addRows("catalog", refs.catalog)
 	slices.Sort(s.Unread)
 	for q := range s.Duties {
-		s.Duties[q].follow(s.At, works, s.Auditors, s.Pauses, &o.Dials)
+		s.Duties[q].follow(s.At, works, s.Auditors, s.Pauses, &ofGarbage.dials)
 	}
 	s.Holds = ofGarbage.holds
 	s.estimateGarbage(ofGarbage)
@@ -187,7 +187,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	s.Reasons = append(append(s.Reasons, ofServers...), ofCopies...)
 	s.UnservedClasses = unservedClasses(s.Stars)
 	s.noteFormat(membership)
-	s.judgeBackups(&o.Dials)
+	s.judgeBackups(&ofGarbage.dials)
 	s.judgeTasks(works)
 	s.judge(&o.config)
 	if len(s.Auditors) == 0 && !errors.Is(o.noStores, ErrNotWanted) { // They would have ended.

@@ -48,6 +48,9 @@ func (r *Roles) name() string {
 // describe fills in the process's row of the roster.
 func (p *Process) describe(m *roster.Process) {
 	m.Name, m.URL, m.Audits = p.roles.name(), p.url, len(p.roles.Auditors) > 0
+	if m.Audits {
+		m.BackupEvery = p.cluster.Dials.BackupEvery
+	}
 	if p.service == nil {
 		return
 	}

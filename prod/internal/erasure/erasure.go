@@ -32,7 +32,7 @@ func Of(d *core.Dials, list *backup.List, now core.Ms) Outlook {
 	if len(list.Backups) > 0 {
 		o.NewestBackup = list.Backups[0].Began
 	}
-	if b := list.Backups; len(b) > 2 { // The auditors may have another interval, or be slow.
+	if b := list.Backups; len(b) > 2 { // Slow backups stretch the interval, and older releases do not publish theirs.
 		o.BackupEvery = max(o.BackupEvery, min(b[0].Began-b[1].Began, b[1].Began-b[2].Began))
 	}
 	for _, h := range list.Holds {

@@ -45,6 +45,8 @@ type Process struct {
 
 	Settings map[string]string `json:"settings,omitempty"` // by flag: those on which all servers must agree
 
+	BackupEvery core.Ms `json:"backup_every_ms,omitempty"` // 0: it has no auditor, or is of a release before 0.11
+
 	rev int64 // of the row
 }
 
