@@ -1,4 +1,4 @@
-# Two nova serve on your PostgreSQL. Set the image and the bucket, also of the scrub, then: kubectl apply -f (see docs/operations/kubernetes.md).
+# Two nova serve on your PostgreSQL. Set the image, the bucket and its region, also of the scrub, then: kubectl apply -f (see docs/operations/kubernetes.md).
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: nova-servers}
@@ -8,6 +8,7 @@ spec:
   template:
     metadata: {labels: {app: nova-servers}}
     spec:
+      serviceAccountName: nova-servers
       enableServiceLinks: false # Their variables would begin with NOVA_, like settings.
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       terminationGracePeriodSeconds: 35
@@ -21,6 +22,7 @@ spec:
             - {name: NOVA_POSTGRES, valueFrom: {secretKeyRef: {name: nova-postgres, key: url}}}
             - {name: PGPASSFILE, value: /etc/nova-postgres/pgpass} # Read for each connection, unless the URL has a password.
             - {name: NOVA_BUCKET, value: my-streams}
+            - {name: AWS_REGION, value: us-east-1}
             - {name: NOVA_LOG_FORMAT, value: json}
           envFrom:
             - secretRef: {name: nova-credentials, optional: true}
@@ -50,6 +52,13 @@ spec:
   ports:
     - {name: clients, port: 7070, targetPort: clients}
 ---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: nova-servers
+  # annotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::111122223333:role/nova"} # instead of nova-credentials
+automountServiceAccountToken: false
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: nova-servers}
@@ -72,6 +81,7 @@ spec:
           - {action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}
       template:
         spec:
+          serviceAccountName: nova-servers
           enableServiceLinks: false
           securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
           restartPolicy: Never
@@ -83,6 +93,7 @@ spec:
                 - {name: NOVA_POSTGRES, valueFrom: {secretKeyRef: {name: nova-postgres, key: url}}}
                 - {name: PGPASSFILE, value: /etc/nova-postgres/pgpass}
                 - {name: NOVA_BUCKET, value: my-streams}
+                - {name: AWS_REGION, value: us-east-1}
               envFrom:
                 - secretRef: {name: nova-credentials, optional: true}
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
