@@ -54,7 +54,7 @@ func startFakeGCS(t *testing.T) server {
 func startAzurite(t *testing.T) server {
 	port := freePort(t)
 	url := "http://127.0.0.1:" + port + "/" + azureAccount
-	azurite := exec.Command(installed(t, "azurite/node_modules/.bin/azurite-blob"),
+	azurite := exec.Command(installed(t, "azurite/env/bin/node"), installed(t, "azurite/node_modules/.bin/azurite-blob"),
 		"--blobHost", "127.0.0.1", "--blobPort", port, "--inMemoryPersistence", "--silent", "--disableTelemetry")
 	azurite.Env = append(os.Environ(), "AZURITE_ACCOUNTS="+azureAccount+":"+azureKey)
 	launch(t, azurite)
