@@ -287,7 +287,7 @@ func (r *Restored) checkMembership(m format.Membership, lost []core.Store) error
 
 // agreedDials returns dials that keep a cluster's agreement.
 func agreedDials(a format.Agreement, given core.Dials) core.Dials {
-	for _, d := range []core.Dials{given, core.SpecDials(), Local(), Brisk()} {
+	for _, d := range []core.Dials{given, DefaultDials(), Local(), Brisk()} {
 		if a.Adopt(&d); d.Check() == nil {
 			return d
 		}

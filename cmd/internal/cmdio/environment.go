@@ -28,6 +28,9 @@ func OnlyOnCommandLine(f *pflag.FlagSet, name string) {
 // ReplacedBy is the annotation of a deprecated flag: what to use instead.
 const ReplacedBy = "replaced by"
 
+// NoEffect is the annotation of a flag that somebody may wrongly rely on: what to do instead.
+const NoEffect = "no effect"
+
 // variablesFor reads the environment, by flag. A flag that a command
 // requires says what is to be done, and not how things are here: a star's own name in the
 // environment must not decide which star is taken out of use.

@@ -49,7 +49,9 @@ func needsOfAll(root *cobra.Command) needsByPath {
 	for queue := []*cobra.Command{root}; len(queue) > 0; queue = append(queue[1:], queue[0].Commands()...) {
 		c, flags := queue[0], []string(nil)
 		note := func(f *pflag.Flag) {
-			flags = append(flags, f.Name)
+			if f.Annotations[NoEffect] == nil {
+				flags = append(flags, f.Name)
+			}
 			if f.Annotations[address] != nil {
 				isAddress[f.Name] = true
 			}

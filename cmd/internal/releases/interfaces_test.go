@@ -23,7 +23,7 @@ func TestInterfacesRemain(t *testing.T) {
 	tier.Processes(t)
 	nova := novabin.Current(t)
 	t.Run("flags", func(t *testing.T) {
-		must(t, missing(released(t, "flags", 1900), flags(t, nova)))
+		acceptsFlags(t, nova, released(t, "flags", 1900), flags(t, nova))
 		output(t, nova.Command(t, "demo", "--brisk", "--help")) // a hidden flag
 	})
 	d := startDev(t, nova, t.TempDir())
@@ -54,7 +54,8 @@ func writeInterfaces(t *testing.T) {
 		must(t, os.WriteFile("testdata/"+list+".txt", []byte(strings.Join(lines, "\n")+"\n"), 0o644))
 	}
 	d := startDev(t, novabin.Release(t, novabin.Latest), t.TempDir())
-	write("flags", flags(t, d.nova))
+	listed := flags(t, d.nova)
+	write("flags", append(listed, without(released(t, "flags", 0), listed)...)) // A hidden flag must remain too.
 	source := output(t, exec.CommandContext(t.Context(), "git", "-C", "../../..", "grep", "-h", "", novabin.Latest, "--", ":!*_test.go", "cmd", "prod"))
 	var routes []string
 	for _, m := range regexp.MustCompile(`"((?:GET|PUT|POST|PATCH|DELETE) /[^" ]*)"`).FindAllStringSubmatch(strings.ReplaceAll(source, `"+ConsolePath+"`, "/console/"), -1) {
@@ -71,10 +72,32 @@ func writeInterfaces(t *testing.T) {
 
 // missing names what a release had and today's nova lacks.
 func missing(released, today []string) error {
-	if gone := slices.DeleteFunc(slices.Clone(released), func(s string) bool { return slices.Contains(today, s) }); len(gone) > 0 {
+	if gone := without(released, today); len(gone) > 0 {
 		return fmt.Errorf("gone or changed:\n%s", strings.Join(gone, "\n"))
 	}
 	return nil
+}
+
+func without(all, some []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(some, s) })
+}
+
+// acceptsFlags requires that each released flag is listed today, or else still takes a value of its type.
+func acceptsFlags(t *testing.T, nova novabin.Binary, released, listed []string) {
+	values := map[string]string{"": "", "int": "=1", "float": "=1.5", "duration": "=1h", "string": "=text", "strings": "=one,two"}
+	hidden := map[string][]string{} // by command
+	for _, line := range without(released, listed) {
+		command, typed, _ := strings.Cut(" "+line, " -")
+		name, kind, _ := strings.Cut(typed, " ")
+		value, known := values[kind]
+		if !known || !slices.Contains(listed, strings.TrimSpace(command+" --help")) {
+			t.Errorf("gone or changed: %s", line)
+		}
+		hidden[command] = append(hidden[command], "-"+name+value)
+	}
+	for command, flags := range hidden {
+		output(t, nova.Command(t, slices.Concat(strings.Fields(command), []string{"--help"}, flags)...))
+	}
 }
 
 var flagLine = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+) (\w*)`)
