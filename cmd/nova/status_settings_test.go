@@ -17,14 +17,14 @@ func TestStatusStaysHealthyForADayWithRareBackups(t *testing.T) {
 	staysHealthyWithRareBackups(t, 24*time.Hour)
 }
 
-// staysHealthyWithRareBackups keeps garbage waiting for backups. The status gets no flag.
+// staysHealthyWithRareBackups keeps garbage waiting for backups. The status gets only the bucket.
 func staysHealthyWithRareBackups(t *testing.T, long time.Duration) {
 	simulate(t, oneBucket+" --backup-every=2h --denorm-age-cap=10m", func(c *simulated) {
 		c.start("auditor")
 		for began := time.Now(); time.Since(began) < long; {
 			c.add("logs", 1)
 			time.Sleep(10 * time.Minute)
-			c.says(true, "HEALTHY", "status")
+			c.says(true, "HEALTHY", "status"+oneBucket)
 		}
 	})
 }

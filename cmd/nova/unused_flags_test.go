@@ -40,7 +40,7 @@ func TestAnUndoWindowThatChangesNothingWarns(t *testing.T) {
 				c.Errorf("an advised command repeats %s:\n%s", flag, out)
 			}
 		}
-		c.says(false, "the window is 10m", "status")
+		c.says(false, "the window is 10m", "status"+oneBucket)
 	})
 }
 

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"nova/core/format"
+	"nova/internal/wait"
 )
 
 // Need is something that Nova relies on, and what a store has shown of it.
@@ -35,6 +37,7 @@ func (s *Store) ExamineFor(ctx context.Context, clusters []format.Cluster) (need
 			need.Name += fmt.Sprintf(", %d times", lanes*racesPerLane)
 			need.Err = concurrently(slices.Repeat([][]check{slices.Repeat([]check{c}, racesPerLane)}, lanes), p.runApart)
 			if need.Err != nil && !errors.Is(need.Err, ErrAbility) { // A slow store cannot prove so many new connections in time.
+				s.awaitAnswers(ctx)
 				need.Err = p.runApart(slices.Repeat([]check{c}, lanes*racesPerLane))
 			}
 		}
@@ -44,4 +47,13 @@ func (s *Store) ExamineFor(ctx context.Context, clusters []format.Cluster) (need
 		s.e.log.Info("this store cannot refuse a late write, so that is not checked: Nova checks the time itself, and later removes what still lands late")
 	}
 	return needs
+}
+
+// awaitAnswers gives a store that counts as silent a minute to answer again.
+func (s *Store) awaitAnswers(ctx context.Context) {
+	for range 60 {
+		if s.guard == nil || !s.guard.silent.Load() || wait.Sleep(ctx, time.Second) != nil {
+			return
+		}
+	}
 }
