@@ -37,8 +37,9 @@ groups:
         annotations:
           summary: "No auditor tells a backlog: garbage stays, and slots are not rewritten"
           runbook: docs/alerts/NovaNoAuditor.md
+      # Deletes wait for up to two backups, and get twice that time.
       - alert: NovaDutyBehind
-        expr: max by (queue) (nova_queue_oldest_age_seconds) > 3600
+        expr: max by (queue) (nova_queue_oldest_age_seconds) > 3600 unless max by (queue) (nova_queue_oldest_age_seconds{queue=~"trimcheck|reap|orphan"}) < 4 * scalar(max(nova_backup_interval_seconds))
         for: 15m
         labels: {severity: ticket}
         annotations:

@@ -28,6 +28,18 @@ tests:
       - {eval_time: 1m45s, alertname: NovaMarkersParked}
       - {eval_time: 1m45s, alertname: NovaRecordsMissing}
       - {eval_time: 5m, alertname: NovaStoreAway}
+  # With rare backups, deletes wait for hours, and rewrites must not.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_backup_interval_seconds{instance="a"}', values: '7200x20'}
+      - {series: 'nova_queue_oldest_age_seconds{queue="reap",instance="a"}', values: '10800x20'}
+      - {series: 'nova_queue_oldest_age_seconds{queue="denorm",instance="a"}', values: '10800x20'}
+    alert_rule_test:
+      - eval_time: 18m
+        alertname: NovaDutyBehind
+        exp_alerts:
+          - exp_labels: {severity: ticket, queue: denorm}
+            exp_annotations: {summary: "Duty denorm is behind by 3h 0m 0s", runbook: docs/alerts/NovaDutyBehind.md}
   # One backlog grows for a while, and another does not.
   - interval: 1m
     input_series:
