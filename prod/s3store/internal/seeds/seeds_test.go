@@ -289,14 +289,17 @@ func (s *seed) findUploads() {
 	})
 }
 
-// readRules may follow a change of the rules. A read that fails leaves the verdict as it was.
+// readRules reads new rules, and then the same ones under faults, which must leave the verdict as it is.
 func (s *seed) readRules() {
-	isUnsafe := func() bool { return len(s.store.Verdict().Dangers) > 0 }
-	before := isUnsafe()
-	s.expires = steptest.Pick(s.Case, "a rule expires objects", true, false)
-	var err error
-	mayFail := s.withFault(true, func() { _, err = s.store.Dangers(s.Context()) }) != nil
-	if isKept := mayFail && isUnsafe() == before; isUnsafe() != s.expires && !isKept {
-		s.Fatalf("only the bucket's own rules may decide its verdict: it is unsafe: %t, and counts as unsafe: %t; %v", s.expires, isUnsafe(), err)
+	read := func() {
+		_, err := s.store.Dangers(s.Context())
+		if isUnsafe := len(s.store.Verdict().Dangers) > 0; isUnsafe != s.expires {
+			s.Fatalf("only the bucket's own rules may decide its verdict: it is unsafe: %t, and counts as unsafe: %t; %v", s.expires, isUnsafe, err)
+		}
+	}
+	s.expires, s.hits = steptest.Pick(s.Case, "a rule expires objects", true, true, false), 0
+	read()
+	for range 4 {
+		s.withFault(true, read)
 	}
 }
