@@ -85,7 +85,9 @@ func (d *Driver) payForWrite(ctx context.Context, op *core.Op, b *Budget, n int6
 		return unknown, false
 	}
 	refusal = core.Reply{Outcome: core.Refused}
-	d.log.logReply(op, refusal, fmt.Errorf("%w: it is %d ms past its NotAfter", ErrNotSent, -left))
+	if d.options.Bytes == nil || !isRewrite(op) { // Under a byte budget, rewrites are often late, and are sent again.
+		d.log.logReply(op, refusal, fmt.Errorf("%w: it is %d ms past its NotAfter", ErrNotSent, -left))
+	}
 	return refusal, false
 }
 

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,10 @@ type preparedBody struct {
 type bodyID struct {
 	first  *core.Piece
 	pieces int
+}
+
+func isRewrite(op *core.Op) bool {
+	return slices.ContainsFunc(op.Body, func(p core.Piece) bool { return p.Kind == core.Range })
 }
 
 // sendRewrite sends a body that is read from stores. Its time in service begins only after all waits: for the
