@@ -75,7 +75,8 @@ type proxy struct {
 	readLatency  time.Duration
 	writeLatency time.Duration
 	sigma        float64 // of the logarithm of a latency
-	forward      http.Handler
+	forward      httputil.ReverseProxy
+	store        http.Handler // replaces forward, unless it is nil
 	cutOff       *sync.Map
 
 	mu        sync.Mutex
@@ -87,16 +88,14 @@ type proxy struct {
 func (f *Fleet) startProxy() *proxy {
 	target, err := url.Parse(f.s3.URL)
 	must(f.tb, err)
-	p := &proxy{cutOff: &f.cutOff, readLatency: cmp.Or(f.config.ReadLatency, ReadLatency), counts: Requests{}, forward: &httputil.ReverseProxy{
+	p := &proxy{cutOff: &f.cutOff, readLatency: cmp.Or(f.config.ReadLatency, ReadLatency), counts: Requests{}, forward: httputil.ReverseProxy{
 		// The Host header is signed, so it stays.
 		Rewrite:    func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = target.Scheme, target.Host },
 		Transport:  &http.Transport{MaxIdleConnsPerHost: 1024, DisableCompression: true},
 		BufferPool: &buffers{},
 		ErrorLog:   log.New(io.Discard, "", 0),
 	}}
-	if f.store != nil {
-		p.forward = f.store
-	}
+	p.store = f.store
 	p.writeLatency = WriteLatency
 	p.sigma = math.Log(max(f.config.Tail, 1)) / (math.Sqrt2 * math.Erfinv(2*0.99-1))
 	server := httptest.NewServer(p)
@@ -132,7 +131,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		median = p.readLatency
 	}
 	time.Sleep(time.Duration(float64(median) * math.Exp(p.sigma*rand.NormFloat64())))
-	p.forward.ServeHTTP(w, r)
+	cmp.Or[http.Handler](p.store, &p.forward).ServeHTTP(w, r)
 }
 
 // CutOff breaks the connection of each request that a process sends to a bucket.
