@@ -14,8 +14,9 @@ const Moved = "from-bucket"
 // Progress is what a metastore knows to be in the only bucket of its cluster.
 type Progress struct {
 	Generation uint32
-	Term       int64 // the current one; 0: none
-	Logged     int64 // a revision that the change log has reached
+	Term       int64  // the current one; 0: none
+	Nonce      string // of that term; "": the next is being taken
+	Logged     int64  // a revision that the change log has reached
 }
 
 // Start is what a process knows of its cluster's only bucket, before it writes there.
@@ -29,6 +30,8 @@ type Start struct {
 	State    *State      // nil: there is none, or it is damaged
 	Damaged  bool        // the state is
 	Bare     bool        // it has no term, backup, log or record
+	// NewestNonce is that of its newest term, or "" if that is not known. An unused copy needs none.
+	NewestNonce string
 	// CopiedInTerm says that a run has copied this bucket in its newest term, while the cluster was stopped.
 	CopiedInTerm bool
 }
@@ -44,23 +47,28 @@ const (
 	MadeLive                  // its last run has not found the cluster stopped
 	Outdated                  // the cluster has run on another bucket since
 	Harmed                    // objects of the copy are missing or damaged
+	Diverged                  // a server has used the copy, as in a rehearsal, and the cluster has gone on elsewhere
 	Abandoned                 // it is the source of a copy to which the cluster has moved
 )
 
-// Decide lets a bucket that has merely lost objects start, and so also a stale copy by another tool.
+// Decide lets a bucket that has merely lost objects start, and so also most stale copies by other tools.
 func (s Start) Decide() Fitness {
 	term := NewestTerm(s.Listed)
 	isBehind := s.Term > 0 && term != "" && term < keys.TermObject(s.Generation, s.Term)
+	isAnothers := term == keys.TermObject(s.Generation, s.Term) && s.Nonce != "" && s.NewestNonce != "" && s.Nonce != s.NewestNonce
+	isUsedCopy := Has(s.Listed, TakenKey) || (s.State != nil && s.State.InUse(s.Listed))
 	switch {
 	case s.Bare && s.Term > 0: // A run names the cluster in its target before it writes a state.
 		return Unfinished
 	case isBehind && s.CopiedInTerm:
 		return Abandoned
+	case isUsedCopy && (isBehind || isAnothers):
+		return Diverged
 	case IsMarkedInUse(s.Listed), s.State == nil && !s.Damaged:
 		return Own
 	case isBehind:
 		return Outdated
-	case s.Damaged, s.State.InUse(s.Listed): // Releases up to 0.10 have started on copies without marking them.
+	case s.Damaged, isUsedCopy: // Releases up to 0.10 have started on copies without marking them.
 		return Adoptable
 	}
 	surplus, lacking := s.State.Tidy(s.Listed)

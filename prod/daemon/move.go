@@ -52,6 +52,9 @@ func (c *Cluster) readProgress(ctx context.Context) (p copies.Progress, err erro
 			case row.Key == keys.TermKey:
 				term, _ := format.DecodeTerm(row.Val) // The start refuses either row if it is damaged.
 				p.Term = term.Current
+				if term.Current == term.Proposed {
+					p.Nonce = term.Nonce
+				}
 			case row.Key == keys.GenerationKey:
 				generation, _ := format.DecodeNumber(row.Val)
 				p.Generation = uint32(generation)
@@ -70,7 +73,7 @@ func (c *Cluster) readProgress(ctx context.Context) (p copies.Progress, err erro
 }
 
 // finishMove makes a copy the cluster's own bucket. The term comes first: it is what shuts out the source,
-// and a marked copy is never checked again.
+// and a marked copy is checked only by its term.
 func (c *Cluster) finishMove(ctx context.Context) {
 	s := c.move.copy.Load()
 	if s == nil {

@@ -69,7 +69,8 @@ type copier struct {
 	hasEarlier bool                  // the target has a copy to keep, or a part of one
 	incomplete error                 // with which the run ends, once it has copied the rest
 	gaps       []string              // the slots that have not appeared
-	isStopped  func() bool           // see Source.IsStopped
+	askStopped func() bool           // see Source.IsStopped
+	isStopped  func() bool           // its answer at the first gap
 	isSpare    func(key string) bool // see mirror.Losses.IsSpare
 	spared     sync.Map              // the keys of such objects that are damaged
 
@@ -93,7 +94,8 @@ type copier struct {
 func newCopier(from *s3store.Store, place string, o Options) *copier {
 	c := &copier{Options: o, from: patient(from, o.Limits, o.Log), place: place, progress: rate.Sometimes{Interval: 10 * time.Second}}
 	c.progress.Do(func() {})
-	c.isStopped = func() bool { return false }
+	c.askStopped = func() bool { return false }
+	c.isStopped = sync.OnceValue(func() bool { return c.askStopped() })
 	return c
 }
 

@@ -39,7 +39,7 @@ func (c *copier) noteStop(ctx context.Context) error {
 		c.wasStopped = true
 	default:
 		c.Log.Info("asking through the bucket whether the cluster runs, which takes up to 40 seconds")
-		c.wasStopped = c.isStopped()
+		c.wasStopped = c.askStopped()
 	}
 	return nil
 }
@@ -76,7 +76,11 @@ func refusal(place string, f mirror.Fitness, movedTo string) error {
 		return fmt.Errorf("nothing was changed: %s %w, because the cluster has moved to a copy of it, such as %s: give the flags for that bucket. %s",
 			Shown(place), ErrIncomplete, Shown(movedTo), orRestore)
 	}
-	return fmt.Errorf("nothing was changed: %s is a copy that %w, because %s: stop all servers, run nova backup copy again, and then start on the copy. Until then the records are in its source. %s",
+	if f == mirror.Diverged {
+		return fmt.Errorf("nothing was changed: %s %w, because a server has used this copy, and the cluster has gone on in another bucket: start on that one, or copy it to an empty place. %s",
+			Shown(place), ErrIncomplete, orRestore)
+	}
+	return fmt.Errorf("nothing was changed: %s is a copy that %w, because %s: stop all servers, repeat the nova backup copy that made it, and then start on the copy. Until then the records are in its source. %s",
 		Shown(place), ErrIncomplete, map[mirror.Fitness]string{
 			mirror.Unfinished: "it is unfinished",
 			mirror.MadeLive:   "the cluster was not known to be stopped when it was made",
@@ -106,6 +110,12 @@ func (s store) examine(ctx context.Context, progress func(context.Context) (mirr
 		return facts, "", err
 	}
 	if facts.Listed, err = s.listOwn(ctx, mirror.Prefix, keys.GenerationsPrefix, mirror.MovesPrefix); err != nil {
+		return facts, "", err
+	}
+	facts.NewestNonce, err = s.unseal(ctx, facts.Listed, mirror.NewestTerm(facts.Listed))
+	if errors.Is(err, errGone) || errors.Is(err, errDamaged) { // It proves nothing.
+		facts.NewestNonce = ""
+	} else if err != nil {
 		return facts, "", err
 	}
 	h, err := s.history(ctx, facts.Listed)

@@ -6,7 +6,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 
 	"nova/core"
 	"nova/core/format"
@@ -50,7 +49,7 @@ func Run(ctx context.Context, source Source, to Target, o Options) (r Result, er
 	c.activity = source.Activity
 	return c.recorded(ctx, func(m format.Membership) error {
 		if source.IsStopped != nil {
-			c.isStopped = sync.OnceValue(func() bool { return source.IsStopped(ctx, m) })
+			c.askStopped = func() bool { return source.IsStopped(ctx, m) }
 		}
 		if to.Empty {
 			if err := c.checkNew(); err != nil {

@@ -37,12 +37,12 @@ func TestSeedsOfAnOperator(t *testing.T) {
 		s.append()
 		steps := map[string]func(){
 			"append": s.append, "stop": s.stop, "restart": s.restart, "copy": s.copy, "start on the copy": s.startOnCopy,
-			"move": s.move, "move too early": s.moveTooEarly, "go back": s.goBack, "replace": s.replace,
+			"move": s.move, "move too early": s.moveTooEarly, "go back": s.goBack, "replace": s.replace, "rehearse": s.rehearse,
 			"pause": s.pause, "resume": s.resume, "decommission": s.decommission, "wait": func() { time.Sleep(20 * time.Second) },
 		}
 		for range 8 {
 			steps[steptest.Pick(c, "step", "pause", "move too early", "restart", "move", "wait", "replace", "go back",
-				"copy", "stop", "start on the copy", "append", "decommission", "resume")]()
+				"copy", "stop", "start on the copy", "append", "rehearse", "decommission", "resume")]()
 			s.checkOrders()
 		}
 		s.append()
@@ -276,6 +276,28 @@ func (s *operatorSeed) startOnCopy() {
 	}
 }
 
+// rehearse moves a clone of the metastore to the copy. The original goes on, to an earlier, the same or a later term.
+func (s *operatorSeed) rehearse() {
+	s.stop()
+	s.copyWith("undisturbed")
+	s.meta.Mu.Lock()
+	original := s.meta.World.Clone()
+	s.meta.Mu.Unlock()
+	s.must(s.start(s.target, Server{}))
+	s.end(false)
+	time.Sleep(time.Second) // Its last requests land.
+	s.meta.Locked(func() { s.meta.World.Meta = original.Meta })
+	for range 1 + s.Below("restarts", 3) {
+		s.append()
+		s.stop()
+	}
+	if err := s.start(s.target, Server{}); !errors.Is(err, mirror.ErrIncomplete) && !errors.Is(err, daemon.ErrForked) {
+		s.Fatalf("the copy of a rehearsal must be refused: %v", err)
+	}
+	s.target, s.copied = objects{}, false
+	s.moves++
+}
+
 func (s *operatorSeed) goBack() {
 	if s.former != nil {
 		s.stop()
@@ -338,6 +360,9 @@ func (s *operatorSeed) decommission() {
 		})
 	}
 	s.decommissioned++
+	if steptest.Pick(s.Case, "replaced at once", true, false) {
+		s.replace()
+	}
 }
 
 func (s *operatorSeed) checkOrders() {

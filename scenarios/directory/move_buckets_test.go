@@ -53,7 +53,7 @@ func testTheMoveBetweenBuckets(t *testing.T, postgres bool) {
 			end(o.running)
 
 			before := o.checksums("new")
-			o.refused(o.process(moved...), "stop all servers, run nova backup copy again")
+			o.refused(o.process(moved...), "stop all servers, repeat the nova backup copy")
 			if o.checksums("new") != before {
 				t.Error("the refusal has changed the copy")
 			}

@@ -48,7 +48,7 @@ func (g *Gate) answer(ctx context.Context, store core.Store, asked core.Ms) {
 	}
 	answer := core.Obj{Store: store, Key: key + rand.Text()}
 	if g.checker.Ensure(ctx, core.Create(answer, core.LiteralBody(running), g.Env.Dials.NotAfter(g.Now()))).Outcome == core.OK {
-		g.Log.Warn("a restore, nova backup copy, or a process on a copy of the metastore, has asked whether this cluster runs", "answer", running)
+		g.Log.Warn("a restore, a command that copies the bucket, or a process on a copy of the metastore, has asked whether this cluster runs", "answer", running)
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.answered[store] = now
