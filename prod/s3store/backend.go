@@ -3,7 +3,6 @@ package s3store
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"math"
 	"os"
@@ -61,7 +60,7 @@ var backendChecks = []check{
 
 func (p *probe) backendWrites() error {
 	if err := p.s.e.backend.CheckWritable(); err != nil {
-		return fmt.Errorf("%w: %w", ErrAbility, err)
+		return lacksf("%w", err)
 	}
 	return nil
 }

@@ -237,9 +237,9 @@ func explain(r core.Reply, err error, o core.Outcome, doing string) error {
 	case r.Outcome == core.Unknown:
 		return fmt.Errorf("%s: no definite answer: try again, or see the cause: %w", doing, err)
 	case err == nil:
-		return fmt.Errorf("%w: %s was answered %s, not %s", ErrAbility, doing, r.Outcome, o)
+		return lacksf("%s was answered %s, not %s", doing, r.Outcome, o)
 	}
-	return fmt.Errorf("%w: %s was answered %s, not %s (%v)", ErrAbility, doing, r.Outcome, o, err)
+	return lacksf("%s was answered %s, not %s (%v)", doing, r.Outcome, o, err)
 }
 
 func (p *probe) createOnce() error {
@@ -258,7 +258,7 @@ func (p *probe) createOnce() error {
 		return err
 	}
 	if r.Val != probeBody {
-		return fmt.Errorf("%w: a refused put changed the object to %q", ErrAbility, r.Val)
+		return lacksf("a refused put changed the object to %q", r.Val)
 	}
 	return nil
 }
@@ -271,7 +271,7 @@ func (p *probe) tails() error {
 			return err
 		}
 		if r.Val != tail || r.Size != int64(len(probeBody)) {
-			return fmt.Errorf("%w: the last %d bytes of %q read as %q, of %d", ErrAbility, n, probeBody, r.Val, r.Size)
+			return lacksf("the last %d bytes of %q read as %q, of %d", n, probeBody, r.Val, r.Size)
 		}
 	}
 	return nil
@@ -283,7 +283,7 @@ func (p *probe) absence() error {
 		r, err := p.do(op, "")
 		doing := op.Kind.String() + " of a key that was never written"
 		if r.Outcome == core.Refused && faultOf(op.Kind, err).Status == http.StatusForbidden {
-			return fmt.Errorf("%w: %s was answered 403, not 404: allow listing the bucket (on S3, s3:ListBucket)", ErrAbility, doing)
+			return lacksf("%s was answered 403, not 404: allow listing the bucket (on S3, s3:ListBucket)", doing)
 		}
 		return explain(r, err, core.Absent, doing)
 	})

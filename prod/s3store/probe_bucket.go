@@ -19,7 +19,7 @@ import (
 // noConditionsError explains a conditional PUT that the store does not implement. It does not wrap
 // the fault, whose status would pass for an outage.
 func noConditionsError(f *Fault) error {
-	return fmt.Errorf("%w: it does not implement create-once on put (If-None-Match), which Nova needs: use another store (docs/stores.md): %s", ErrAbility, f.Error())
+	return lacksf("it does not implement create-once on put (If-None-Match), which Nova needs: use another store (docs/stores.md): %s", f.Error())
 }
 
 func (p *probe) firstPlainPut() error {
@@ -50,10 +50,10 @@ func (p *probe) writes() error {
 	}
 	switch {
 	case f.noBucket():
-		return fmt.Errorf("%w: there is no such bucket: create it", ErrAbility)
+		return lacksf("there is no such bucket: create it")
 	case f.Unavailable():
 	case f.Code == "AccessDenied", provider.Is(err, provider.Refused):
-		return fmt.Errorf("%w: %s: %w", ErrAbility, p.s.e.about.Permissions, f)
+		return lacksf("%s: %w", p.s.e.about.Permissions, f)
 	}
 	return explain(core.Reply{Outcome: outcome(f)}, f, core.OK, "a put")
 }

@@ -67,7 +67,7 @@ func compareKeys(doing string, got, want []string) error {
 	if slices.Equal(got, want) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s gave the keys %q, not %q: a restore from this store could lose records", ErrAbility, doing, got, want)
+	return lacksf("%s gave the keys %q, not %q: a restore from this store could lose records", doing, got, want)
 }
 
 // deletes removes an object and an absent key, and notes whether one request can do both.
@@ -86,7 +86,7 @@ func (p *probe) deletes() error {
 	p.can.MultiDelete = !p.s.single.Load()
 	r, err = p.do(core.List(p.s.name, p.base, "", 1), "")
 	if len(r.Items) > 0 {
-		return fmt.Errorf("%w: a listing shows a deleted key", ErrAbility)
+		return lacksf("a listing shows a deleted key")
 	}
 	return explain(r, err, core.OK, "a listing")
 }

@@ -53,7 +53,7 @@ func (p *probe) raceCreates() error {
 	case n == 0:
 		return fmt.Errorf("none of %d creates of a new key was answered OK: try again, or see the cause: %w", racers, cmp.Or(cmp.Or(errs...), errAllExist))
 	case n > 1:
-		return fmt.Errorf("%w: %d of %d concurrent creates of one key were answered OK", ErrAbility, n, racers)
+		return lacksf("%d of %d concurrent creates of one key were answered OK", n, racers)
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func (p *probe) listsUploads() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: an unfinished upload is in no listing of its key", ErrAbility)
+	return lacksf("an unfinished upload is in no listing of its key")
 }
 
 // ofUploads marks the refusals of a check with ErrUploads.

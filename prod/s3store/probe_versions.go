@@ -119,7 +119,7 @@ func (p *probe) deleteMarkers() error {
 			return err
 		}
 		if len(r.Items) > 0 {
-			return fmt.Errorf("%w: a listing shows a deleted key", ErrAbility)
+			return lacksf("a listing shows a deleted key")
 		}
 	}
 	r, err := p.do(core.Create(o, nil, p.soon()), probeBody)

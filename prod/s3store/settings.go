@@ -47,7 +47,7 @@ func (s *Store) judge(found provider.Settings, inUse bool) Verdict {
 		}
 	}
 	if len(refused) > 0 {
-		v.refusal = fmt.Errorf("%w: %s", ErrAbility, strings.Join(refused, "; "))
+		v.refusal = lacksf("%s", strings.Join(refused, "; "))
 	}
 	return v
 }

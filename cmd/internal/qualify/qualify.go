@@ -123,11 +123,20 @@ func (c *check) need(name string, err error) bool {
 		n.Result, n.Cause = Unknown, err.Error()
 		c.report.Passed = false
 	case err != nil:
-		n.Result, n.Cause = Failed, strings.TrimPrefix(err.Error(), s3store.ErrAbility.Error()+": ")
+		n.Result, n.Cause = Failed, causeOf(err)
 		c.report.Passed = false
 	}
 	c.report.Needs = append(c.report.Needs, n)
 	return n.Result == OK || n.Result == Unused
+}
+
+// causeOf says why a need is not met.
+func causeOf(err error) string {
+	var ability interface{ Lack() string }
+	if errors.As(err, &ability) {
+		return ability.Lack()
+	}
+	return err.Error()
 }
 
 func (c *check) prepare(ctx context.Context) (err error) {
