@@ -3,6 +3,7 @@ package weeks
 import (
 	"testing"
 
+	"nova/internal/shipped"
 	"nova/internal/testkit/tier"
 )
 
@@ -10,10 +11,10 @@ import (
 // from a round of rewrites every 30 minutes.
 func TestBusySmallStreams(t *testing.T) {
 	tier.Computing(t)
-	const streams, share = 80, productionBytes / 250
+	const streams, shares = 80, 250
 	o := run(t, Load{
 		Tick: 5 * second, For: 130 * minute, RecordBytes: 120, Streams: streams,
-		Quota: share, Cache: share, AbsorbRate: 2, PollEvery: minute, Shards: 1,
+		Quota: shipped.EtcdQuota / shares, Cache: shipped.StagingBytes / shares, AbsorbRate: 2, PollEvery: minute, Shards: 1,
 	})
 	o.atMost(4, "rewrites of a stream", o.Rewrites, streams)
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/internal/shipped"
 	"nova/internal/testkit/loads"
 	"nova/internal/testkit/tier"
 )
@@ -14,7 +15,7 @@ const productionShards = 16
 func TestDrawnLoads(t *testing.T) {
 	tier.Computing(t)
 	limits := loads.Limits{
-		For: []core.Ms{4 * hour, 6 * hour, 6 * hour, 50 * hour}, Stars: []int{1, 1, 2, 3, 8, 8}, Quota: productionBytes,
+		For: []core.Ms{4 * hour, 6 * hour, 6 * hour, 50 * hour}, Stars: []int{1, 1, 2, 3, 8, 8}, Quota: shipped.EtcdQuota,
 		Streams: 600, Slots: 8000, Records: 16_000, Bytes: 20e9, RecordBytes: 8 << 20,
 	}
 	loads.ForEach(t, limits, []uint64{6, 251, 276}, func(t *testing.T, load *loads.Load) { runFleet(t, load, productionShards) })
@@ -39,7 +40,7 @@ func TestChainsAreRewrittenSideBySide(t *testing.T) {
 			catchUp := func(stars int) int64 {
 				pause := core.Ms(c.group.Times)*c.group.Every + 12*minute
 				load := loads.Load{
-					For: pause + 10*minute, Stars: stars, Groups: []loads.Group{c.group}, AgeCap: c.ageCap, Quota: productionBytes, PauseFor: pause,
+					For: pause + 10*minute, Stars: stars, Groups: []loads.Group{c.group}, AgeCap: c.ageCap, Quota: shipped.EtcdQuota, PauseFor: pause,
 				}
 				f := runFleet(t, &load, c.shards)
 				return int64(f.lastBatch - f.firstEra)
@@ -57,7 +58,7 @@ func TestAQuietRecordDoesNotPinRewrittenSlots(t *testing.T) {
 	t.Parallel()
 	quiet := loads.Group{Streams: 1, RecordBytes: 100, Together: 1, From: minute, Times: 1}
 	log := loads.Group{Streams: 1, RecordBytes: 5_000_000, Together: 1, From: second, Every: second, Times: 1200}
-	runFleet(t, &loads.Load{For: 90 * minute, Stars: 1, Groups: []loads.Group{quiet, log}, AgeCap: 24 * hour, Quota: productionBytes}, 1)
+	runFleet(t, &loads.Load{For: 90 * minute, Stars: 1, Groups: []loads.Group{quiet, log}, AgeCap: 24 * hour, Quota: shipped.EtcdQuota}, 1)
 }
 
 // The slots of one chain fit into the cache, but not those of all. The batches with a crossing are ripe first.
@@ -66,6 +67,6 @@ func TestChainsShareTheCache(t *testing.T) {
 	t.Parallel()
 	group := loads.Group{Streams: 64, RecordBytes: 250_000, Together: 16, From: minute, Every: second, Times: 350}
 	runFleet(t, &loads.Load{
-		For: 30 * minute, Stars: 3, Groups: []loads.Group{group}, AgeCap: 10 * minute, Quota: productionBytes, PauseFor: 20 * minute,
+		For: 30 * minute, Stars: 3, Groups: []loads.Group{group}, AgeCap: 10 * minute, Quota: shipped.EtcdQuota, PauseFor: 20 * minute,
 	}, productionShards)
 }

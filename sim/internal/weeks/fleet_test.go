@@ -39,7 +39,7 @@ func runFleet(t *testing.T, load *loads.Load, shards int) *fleet {
 	d.AgeCap[core.Standard] = load.AgeCap
 	d.Shards, d.PollEvery = shards, max(d.PollEvery, load.For/1000)
 	d.SessionTTL, d.StagedBytes = 3*d.PollEvery, load.Quota/16 // See sim.Sim.Space.
-	f := &fleet{cluster: &cluster{Load: Load{Cache: productionBytes}}, steps: load.Steps(), stars: make([]*sim.Proc, load.Stars)}
+	f := &fleet{cluster: &cluster{Load: Load{Cache: shipped.StagingBytes}}, steps: load.Steps(), stars: make([]*sim.Proc, load.Stars)}
 	f.meter = newMeter(&f.Load)
 	f.cluster.meter = f.meter
 	err := simulate(&d, load.For, func(s *sim.Sim) {

@@ -5,6 +5,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/sim"
 )
 
@@ -26,7 +27,7 @@ func (p *process) Step(t core.Turn) bool { return p.step(t, p.env) }
 
 func (p *process) NewMachine(proc *sim.Proc) core.Machine {
 	p.env = &proc.Env
-	p.env.Dials.StagedBytes = p.cluster.Cache / 8 * 7
+	p.env.Dials.StagedBytes = shipped.StagedBytes(0, p.cluster.Cache)
 	p.env.Stores.ByClass[core.Standard] = p.env.Stores.ByClass[core.Standard][:1]
 	return p
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/tier"
 )
 
@@ -19,7 +20,7 @@ func TestRunsThatAreDeletedBesideOtherStreams(t *testing.T) {
 	o.atMost(40, "requests of the teardown for each run", o.Etcd["teardown"], o.Streams)
 	o.rewritesAtMost(1)
 	o.fetchesAtMost(5.5)
-	o.requestsAtMost(180, 24)
+	o.requestsAtMost(100, 24)
 	o.lateAtMost(55 * minute)
 	o.isLevel()
 }
@@ -82,7 +83,7 @@ func TestBulkLogs(t *testing.T) {
 	})
 	o.rewritesAtMost(2)
 	o.fetchesAtMost(1.1)
-	o.requestsAtMost(32_000, 8000)
+	o.requestsAtMost(15_000, 8000)
 	o.lateAtMost(30 * minute)
 	o.isLevel()
 }
@@ -100,7 +101,7 @@ func TestBulkLogsThatAreKeptForAWeek(t *testing.T) {
 // A 250th of 100,000 devices, and of what they have. Each record takes a row, which no batch marker shows.
 func TestManyDevices(t *testing.T) {
 	tier.Computing(t)
-	const quota = productionBytes / 250
+	const quota = shipped.EtcdQuota / 250
 	o := run(t, Load{
 		Tick: minute, For: 2 * hour, RecordBytes: 100, Streams: 400,
 		Spec: serve.Spec{MaxAge: week}, Quota: quota, AbsorbRate: 2, PollEvery: minute, Shards: 1,

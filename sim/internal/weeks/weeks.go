@@ -19,6 +19,7 @@ import (
 	"nova/core/plan"
 	"nova/core/serve"
 	"nova/faults"
+	"nova/internal/shipped"
 	"nova/sim"
 	"nova/sim/world"
 )
@@ -41,17 +42,14 @@ type Load struct {
 	Shards       int     // 0: production's
 }
 
-// productionBytes is the default of etcd's quota, and of an auditor's staging file.
-const productionBytes = 2 << 30
-
 // Run runs a load.
 func Run(load Load) (*Counts, error) {
-	load.Cache = cmp.Or(load.Cache, productionBytes)
-	d := core.SpecDials()
+	load.Cache = cmp.Or(load.Cache, shipped.StagingBytes)
+	d := shipped.Dials()
 	d.PollEvery, d.Shards = cmp.Or(load.PollEvery, d.PollEvery), cmp.Or(load.Shards, d.Shards)
 	d.AbsorbRate = cmp.Or(load.AbsorbRate, d.AbsorbRate)
 	d.SessionTTL = 3 * d.PollEvery
-	d.StagedBytes = cmp.Or(load.Quota, productionBytes) / 16 // See sim.Sim.Space.
+	d.StagedBytes = cmp.Or(load.Quota, shipped.EtcdQuota) / 16 // See sim.Sim.Space.
 	c := &cluster{Load: load, meter: newMeter(&load)}
 	if err := simulate(&d, load.For, c.start); err != nil {
 		return nil, err

@@ -81,12 +81,12 @@ func TestRunsThatExpire(t *testing.T) {
 	tier.Computing(t)
 	o := run(t, Load{
 		Tick: second, For: 4 * hour, RecordBytes: 100, RunEvery: 10 * second, RunRecords: 5,
-		Spec: serve.Spec{MaxAge: 2 * hour, DeleteOnEmpty: minute}, Quota: 2 << 20, PollEvery: 30 * second,
+		Spec: serve.Spec{MaxAge: 2 * hour, DeleteOnEmpty: minute}, Quota: 1 << 20, PollEvery: 30 * second,
 	})
 	o.rewritesAtMost(1.1)
 	o.fetchesAtMost(5)
-	o.requestsAtMost(200, 21)
-	o.atMost(45, "requests of retention for each run", o.Etcd["retention"], o.Streams)
+	o.requestsAtMost(170, 24)
+	o.atMost(53, "requests of retention for each run", o.Etcd["retention"], o.Streams)
 	o.lateAtMost(40 * minute)
 	o.isLevel()
 }
