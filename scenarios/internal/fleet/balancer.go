@@ -50,13 +50,19 @@ func (f *Fleet) Nginx(servers []*Process) *Balancer {
 	f.writeFile("nova.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 
 	plain, secure := f.freeAddress(), f.freeAddress()
+	config := f.nginxPreamble()
+	config += strings.NewReplacer("listen 443", "listen "+plain+"; listen "+secure, "/etc/nginx", f.dir).Replace(f.documented("nginx", 0, servers))
+	f.startBalancer(secure, f.findNginx(), "-e", "stderr", "-c", f.writeFile("nginx.conf", []byte(config+"}\n")))
+	return &Balancer{Plain: &Process{URL: "http://" + plain}, URL: "https://" + secure, CA: cert}
+}
+
+// nginxPreamble keeps nginx in the foreground and its files in the fleet's folder. It leaves the block http open.
+func (f *Fleet) nginxPreamble() string {
 	config := fmt.Sprintf("user root root; daemon off; master_process off; pid %s/nginx.pid; events { worker_connections 4096; }\nhttp { access_log off;\n", f.dir)
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		config += fmt.Sprintf("%s_temp_path %s;\n", kind, filepath.Join(f.dir, kind))
 	}
-	config += strings.NewReplacer("listen 443", "listen "+plain+"; listen "+secure, "/etc/nginx", f.dir).Replace(f.documented("nginx", 0, servers))
-	f.startBalancer(secure, f.findNginx(), "-e", "stderr", "-c", f.writeFile("nginx.conf", []byte(config+"}\n")))
-	return &Balancer{Plain: &Process{URL: "http://" + plain}, URL: "https://" + secure, CA: cert}
+	return config
 }
 
 // findNginx prefers the nginx of .ci/emulators, and refuses one that holds back the headers of an idle session.

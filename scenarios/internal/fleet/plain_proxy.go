@@ -1,0 +1,40 @@
+package fleet
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+)
+
+// PlainProxies are the programs that PlainProxy can start.
+var PlainProxies = []string{"traefik", "caddy", "nginx", "haproxy"}
+
+// PlainProxy starts an HTTP proxy before a server, with the least configuration that keeps it on loopback, and returns
+// its URL. It skips the test if the program is not on PATH.
+func (f *Fleet) PlainProxy(program string, server *Process) string {
+	if _, err := exec.LookPath(program); err != nil {
+		f.tb.Skipf("%s is not on PATH: install it from Debian or conda-forge", program)
+	}
+	address, upstream := f.freeAddress(), strings.TrimPrefix(server.URL, "http://")
+	file := func(name, layout string, args ...any) string {
+		return f.writeFile(name, fmt.Appendf(nil, layout, args...))
+	}
+	var args []string
+	switch program {
+	case "traefik":
+		routes := file("routes.yml", "http:\n  routers: {nova: {rule: 'PathPrefix(`/`)', service: nova}}\n"+
+			"  services: {nova: {loadBalancer: {servers: [{url: '%s'}]}}}\n", server.URL)
+		args = []string{"--configFile=" + file("traefik.yml", "global: {checkNewVersion: false, sendAnonymousUsage: false}\n"+
+			"entryPoints: {web: {address: '%s'}}\nproviders: {file: {filename: '%s'}}\n", address, routes)}
+	case "caddy":
+		f.tb.Setenv("XDG_DATA_HOME", f.dir)
+		args = []string{"run", "--config", file("Caddyfile", "{\n admin off\n auto_https off\n persist_config off\n}\n"+
+			"http://%s {\n bind 127.0.0.1\n reverse_proxy %s\n}\n", address, upstream)}
+	case "nginx":
+		args = []string{"-e", "stderr", "-c", file("nginx.conf", "%sserver { listen %s; location / { proxy_pass %s; } } }\n", f.nginxPreamble(), address, server.URL)}
+	case "haproxy":
+		args = []string{"-db", "-f", file("haproxy.cfg", "listen nova\n bind %s\n mode http\n server nova %s\n", address, upstream)}
+	}
+	f.startBalancer(address, program, args...)
+	return "http://" + address
+}

@@ -1,0 +1,188 @@
+package soak
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/tier"
+	"nova/prod/client"
+	"nova/prod/s2"
+	"nova/scenarios/internal/fleet"
+)
+
+// Behind each real proxy, with its plainest configuration, nova stream append stores exactly what it is given. Behind
+// Traefik, so does that of release 0.10, which only the server's Via protects.
+func TestRecordsPassPlainProxiesUnchanged(t *testing.T) {
+	tier.Soak(t)
+	nova := novabin.Current(t)
+	for _, program := range fleet.PlainProxies {
+		t.Run(program, func(t *testing.T) {
+			f, server := plainServer(t)
+			url := f.PlainProxy(program, server)
+			must(t, server.Start(nova))
+			awaitRoute(t, url)
+			binaries := map[string]novabin.Binary{"current": nova}
+			if program == "traefik" {
+				binaries["0.10"] = novabin.Release(t, novabin.Workers)
+			}
+			for name, binary := range binaries {
+				p := commandProducer{binary, url, f.Client(time.Minute, server)}
+				t.Run(name+"/uploads", p.uploads)
+				t.Run(name+"/slow pipe", p.slowPipe)
+				t.Run(name+"/two writers", p.twoWriters)
+			}
+			server.Stop()
+		})
+	}
+}
+
+// BenchmarkDirectSession times nova stream append without a proxy. Each release is its own client and server.
+func BenchmarkDirectSession(b *testing.B) {
+	for _, release := range []struct {
+		name string
+		nova novabin.Binary
+	}{{"0.10", novabin.Release(b, novabin.Workers)}, {"current", novabin.Current(b)}} {
+		f, server := plainServer(b)
+		must(b, server.Start(release.nova))
+		p := commandProducer{release.nova, server.URL, f.Client(time.Minute, server)}
+		p.create(b, "s")
+		for _, lines := range []int{1, 200_000} {
+			text := numberedLines(0, lines)
+			b.Run(fmt.Sprintf("lines=%d/release=%s", lines, release.name), func(b *testing.B) {
+				for b.Loop() {
+					p.append(b, "s", strings.NewReader(text))
+				}
+			})
+		}
+		server.Stop()
+	}
+}
+
+// plainServer prepares a nova serve with its defaults.
+func plainServer(tb testing.TB) (*fleet.Fleet, *fleet.Process) {
+	dir, err := os.MkdirTemp("", "plain") // The path of a socket is bounded.
+	must(tb, err)
+	tb.Cleanup(func() { must(tb, os.RemoveAll(dir)) })
+	f := fleet.WithoutStores(tb)
+	return f, f.OnDirectory("server", filepath.Join(dir, "data"))
+}
+
+// awaitRoute is for Traefik, which listens before it has read its routes.
+func awaitRoute(t *testing.T, url string) {
+	c, err := client.New(url, client.Patience(time.Minute), client.OnWait(func(error, time.Duration) {}))
+	must(t, err)
+	_, err = c.BasinConfig(t.Context(), client.DefaultBasin)
+	must(t, err)
+}
+
+// numberedLines returns lines of 100 bytes.
+func numberedLines(first, count int) string {
+	var text strings.Builder
+	for n := range count {
+		fmt.Fprintf(&text, "%099d\n", first+n)
+	}
+	return text.String()
+}
+
+// commandProducer runs nova stream append at a URL, and checks the result at the server itself.
+type commandProducer struct {
+	nova   novabin.Binary
+	url    string
+	direct *client.Client
+}
+
+func (p commandProducer) create(tb testing.TB, name string) *client.Stream {
+	s := p.direct.Stream(client.DefaultBasin, name)
+	must(tb, s.Create(tb.Context(), s2.StreamConfig{}))
+	return s
+}
+
+func (p commandProducer) append(tb testing.TB, name string, lines io.Reader) {
+	cmd := p.nova.Command(tb, "stream", "append", name, "--server", p.url)
+	cmd.Stdin = lines
+	if out, err := cmd.CombinedOutput(); err != nil {
+		tb.Errorf("%v: %s", err, out)
+	}
+}
+
+func storedLines(t *testing.T, s *client.Stream, options ...client.ReadOption) (lines []string) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for r, err := range s.Read(ctx, options...) {
+		must(t, err)
+		lines = append(lines, string(r.Body)+"\n")
+	}
+	return lines
+}
+
+func (p commandProducer) uploads(t *testing.T) {
+	const lines = 50_000
+	s := p.create(t, t.Name())
+	for i := range 20 {
+		text := numberedLines(i*lines, lines)
+		p.append(t, t.Name(), strings.NewReader(text))
+		if got := storedLines(t, s, client.From(uint64(i*lines))); strings.Join(got, "") != text {
+			t.Fatalf("upload %d is stored as %d other lines", i, len(got))
+		}
+	}
+}
+
+// slowPipe sends each line only once the one before is stored.
+func (p commandProducer) slowPipe(t *testing.T) {
+	const lines = 20
+	s := p.create(t, t.Name())
+	in, feed, err := os.Pipe()
+	must(t, err)
+	var command sync.WaitGroup
+	command.Go(func() { p.append(t, t.Name(), in) })
+	end := sync.OnceFunc(func() {
+		must(t, feed.Close())
+		command.Wait()
+		must(t, in.Close())
+	})
+	defer end()
+	for n := range lines {
+		_, err := feed.WriteString(numberedLines(n, 1))
+		must(t, err)
+		storedLines(t, s, client.From(uint64(n)), client.Count(1), client.Follow())
+	}
+	end()
+	if got := strings.Join(storedLines(t, s), ""); got != numberedLines(0, lines) {
+		t.Errorf("the stream has:\n%s", got)
+	}
+}
+
+func (p commandProducer) twoWriters(t *testing.T) {
+	s := p.create(t, t.Name())
+	var sent []string
+	for letter := 'a'; letter <= 'z'; letter++ {
+		sent = append(sent, strings.Repeat(string(letter), 600_000)+"\n")
+	}
+	var writers sync.WaitGroup
+	for half := range slices.Chunk(sent, len(sent)/2) {
+		writers.Go(func() { p.append(t, t.Name(), strings.NewReader(strings.Join(half, ""))) })
+	}
+	writers.Wait()
+	got := storedLines(t, s)
+	writerOf := func(line string) int { return slices.Index(sent, line) / (len(sent) / 2) }
+	slices.SortStableFunc(got, func(a, b string) int { return writerOf(a) - writerOf(b) })
+	if !slices.Equal(got, sent) {
+		t.Errorf("the stream has other records: %.3q", got)
+	}
+}
+
+func must(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}
