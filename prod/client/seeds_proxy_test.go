@@ -62,8 +62,9 @@ type proxySeed struct {
 
 type modelWriter struct {
 	*client.Writer
-	prefix string // of its records
-	sent   []string
+	through *client.Client
+	prefix  string // of its records
+	sent    []string
 	// If both hold, it may end with ErrUndecided.
 	hasRival, mayLoseAnswer bool
 }
@@ -98,7 +99,7 @@ func newProxySeed(c *steptest.Case) *proxySeed {
 	s.direct = s.connect(&http.Transport{DialContext: s.dial, DisableKeepAlives: true}).Stream(basin, "s")
 	s.must(s.direct.Create(s.ctx, s2.StreamConfig{}))
 	s.appendDirectly("to be trimmed")
-	s.pipe = s.newWriter()
+	s.pipe = s.newWriter(s.connect(s.proxy.transport()))
 	s.readers.Go(s.follow)
 	s.readers.Go(s.work)
 	return s
@@ -141,8 +142,8 @@ func (s *proxySeed) work() {
 	s.Locked(func() { s.worker.err = err })
 }
 
-func (s *proxySeed) newWriter() *modelWriter {
-	w := &modelWriter{Writer: s.connect(s.proxy.transport()).Stream(basin, "s").Writer(s.ctx), prefix: fmt.Sprint("writer ", len(s.writers), ",")}
+func (s *proxySeed) newWriter(through *client.Client) *modelWriter {
+	w := &modelWriter{Writer: through.Stream(basin, "s").Writer(s.ctx), through: through, prefix: fmt.Sprint("writer ", len(s.writers), ",")}
 	w.mayLoseAnswer = s.proxy.cutsIdle || (s.proxy.declares && s.proxy.secondHop && !s.proxy.fullDuplex)
 	s.writers = append(s.writers, w)
 	return w
@@ -177,7 +178,7 @@ func (s *proxySeed) flush(w *modelWriter) {
 			s.Fatalf("a writer must go on: %s %v", w.prefix, err)
 		}
 		if err != nil && w == s.pipe {
-			s.pipe = s.newWriter()
+			s.pipe = s.newWriter(w.through)
 			s.pipe.hasRival = true // Its predecessor's batches may still arrive.
 		}
 	}
@@ -192,7 +193,7 @@ func (s *proxySeed) appendDirectly(body string) {
 func (s *proxySeed) pause() { time.Sleep(steptest.Pick(s.Case, "for", 2*time.Second, 25*time.Second)) }
 
 func (s *proxySeed) compete() {
-	rival := s.newWriter()
+	rival := s.newWriter(s.connect(s.proxy.transport()))
 	rival.hasRival, s.pipe.hasRival = true, true
 	for range 2 { // Turns in quick succession make both give up their conditions.
 		for _, w := range []*modelWriter{rival, s.pipe} {
