@@ -142,7 +142,11 @@ func (w *Writer) transmit() (err error) {
 		return err
 	}
 	w.stallsBefore = route.stalls.Load()
+	server := w.s.c.turn.Load()
 	w.stalled, err = w.session()
+	if errors.Is(err, errNoHeader) { // The server may be frozen.
+		w.s.c.turn.CompareAndSwap(server, server+1)
+	}
 	mutilated := s2.HasCode(err, s2.CodeBadFrame) || s2.HasCode(err, s2.CodeBadProto)
 	if w.stalled && (mutilated || w.isIdle()) && w.ctx.Err() == nil {
 		return nil // No batch is undecided, and the next request meets any lasting error again.

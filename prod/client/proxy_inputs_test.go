@@ -141,3 +141,67 @@ func TestAProxysAnswerIsAnOutageOnceAStarHasAnswered(t *testing.T) {
 		})
 	}
 }
+
+// Between a pipe's lines "ok", others append or trim. Then a proxy answers 502 to one more "ok".
+func TestAWriterTakesNoRivalsRecordForItsOwn(t *testing.T) {
+	for _, c := range []struct {
+		others string // one after each line
+		stored bool   // the last line is, although its answer is 502
+		want   error
+	}{
+		{"ok ok", false, client.ErrUndecided}, {"a - - ok", false, client.ErrUndecided},
+		{"a b c", false, nil}, {"trim trim trim -", true, nil},
+	} {
+		behind(t, habits{namesItself: true}, func(t *testing.T, p *proxy, stream func() *client.Stream) {
+			over, fails := p.transport(), false
+			w := connect(t, "server.invalid", client.Over(transportFunc(func(r *http.Request) (*http.Response, error) {
+				if !fails {
+					return over.RoundTrip(r)
+				}
+				if fails = false; c.stored {
+					if answer, err := over.RoundTrip(r); err != nil || answer.Body.Close() != nil || answer.StatusCode != http.StatusOK {
+						t.Errorf("%+v: %+v, %v", c, answer, err)
+					}
+				}
+				return &http.Response{StatusCode: http.StatusBadGateway, Body: http.NoBody}, nil
+			}))).Stream(basin, "s").Writer(t.Context())
+			records := uint64(0)
+			for other := range strings.FieldsSeq(c.others) {
+				err := errors.Join(w.Add(client.Text("ok")), w.Flush())
+				switch records += 2; other {
+				case "-":
+					records--
+				case "trim":
+					err = errors.Join(err, stream().Trim(t.Context(), 1))
+				default:
+					upload(t, stream(), []string{other}, 0)
+				}
+				if time.Sleep(time.Minute); err != nil {
+					t.Error(err)
+				}
+			}
+			if fails = true; c.want == nil {
+				records++
+			}
+			err := errors.Join(w.Add(client.Text("ok")), w.Close())
+			if tail, _ := stream().Tail(t.Context()); !errors.Is(err, c.want) || tail.SeqNum != records {
+				t.Errorf("%+v: %d records for %d, and the error %v", c, tail.SeqNum, records, err)
+			}
+		})
+	}
+}
+
+func TestASessionWithoutAHeaderMakesAWriterAskTheNextServer(t *testing.T) {
+	behind(t, habits{}, func(t *testing.T, p *proxy, _ func() *client.Stream) {
+		over := p.transport()
+		s := connect(t, "frozen.invalid,sound.invalid", client.Over(transportFunc(func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodPost && r.URL.Host == "frozen.invalid" {
+				return frozenServer{}.RoundTrip(r)
+			}
+			return over.RoundTrip(r)
+		}))).Stream(basin, "s")
+		if took := upload(t, s, []string{"a"}, 0); took > 3*time.Second {
+			t.Errorf("the append takes %v", took)
+		}
+	})
+}

@@ -25,7 +25,7 @@ import (
 
 // Writers, a follower and a worker with endless patience stand behind a proxy of drawn habits, through trims, crashes,
 // restores and the proxy's own answers. The stream holds exactly what was sent, nobody stalls, and both readers get all
-// of it. Only a writer that has a rival may give up, and only a restored copy ends the follower.
+// of it. Only a writer that has had a rival may give up, and only a restored copy ends the follower.
 func TestSeedsBehindAProxy(t *testing.T) {
 	tier.Computing(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
@@ -34,7 +34,7 @@ func TestSeedsBehindAProxy(t *testing.T) {
 		steps := map[string]func(){
 			"append": s.append, "compete": s.compete, "crash": s.crash, "lose the route": s.loseRoute, "pause": s.pause,
 			"interfere and crash": func() { steptest.Pick(c, "by", s.trim, s.outliveRival)(); s.crash() },
-			"restore":             func() { s.restore(s.stopAndCopy()) }, "trim": s.trim,
+			"restore":             func() { s.restore(s.stopAndCopy()) }, "trim": s.trim, "equal lines": s.equalLines,
 		}
 		s.append()
 		for range 1 + c.Below("steps", 5) {
@@ -67,6 +67,7 @@ type modelWriter struct {
 	sent    []string
 	// If both hold, it may end with ErrUndecided.
 	hasRival, mayLoseAnswer bool
+	hadRival                bool // That counts only for a batch that is stored, and so could be the rival's.
 }
 
 type modelReader struct {
@@ -131,7 +132,7 @@ func (s *proxySeed) work() {
 	folder, err := os.MkdirTemp("", "positions")
 	if err == nil {
 		err = s.connect(s.proxy.transport()).Work(s.ctx, client.Worker{
-			Basin: basin, Positions: filepath.Join(folder, "p"), Follow: true, Report: func(client.Notice) {},
+			Basin: basin, Prefix: "s", Positions: filepath.Join(folder, "p"), Follow: true, Report: func(client.Notice) {},
 			Handle: func(_ s2.StreamTail, records []s2.SequencedRecord) error {
 				s.Locked(func() { s.worker.take(records...) })
 				return nil
@@ -172,7 +173,7 @@ func (s *proxySeed) flush(w *modelWriter) {
 	case <-time.After(50 * time.Second):
 		s.Fatalf("a writer must not stall: %s has %+v of %d records", w.prefix, w.Progress(), len(w.sent))
 	case err := <-flushed:
-		excused := errors.Is(err, client.ErrUndecided) && w.hasRival && w.mayLoseAnswer
+		excused := errors.Is(err, client.ErrUndecided) && w.mayLoseAnswer && (w.hasRival || (w.hadRival && s.hasUnacknowledged(w)))
 		if err != nil && !excused {
 			s.judgeStored() // A changed record is the worse violation.
 			s.Fatalf("a writer must go on: %s %v", w.prefix, err)
@@ -182,6 +183,11 @@ func (s *proxySeed) flush(w *modelWriter) {
 			s.pipe.hasRival = true // Its predecessor's batches may still arrive.
 		}
 	}
+}
+
+func (s *proxySeed) hasUnacknowledged(w *modelWriter) bool {
+	_, counts := s.judgeStored()
+	return uint64(counts[slices.Index(s.writers, w)]) > w.Progress().Records
 }
 
 func (s *proxySeed) append() { s.add(s.pipe); s.flush(s.pipe) }
@@ -214,7 +220,32 @@ func (s *proxySeed) outliveRival() {
 		s.flush(s.pipe)
 	}
 	s.pause()
-	s.pipe.hasRival = false
+	s.pipe.hasRival, s.pipe.hadRival = false, true
+}
+
+// equalLines has two slow writers take turns with the same line, in a stream of their own, until the servers crash.
+func (s *proxySeed) equalLines() {
+	stream := s.connect(s.proxy.transport()).Stream(basin, fmt.Sprint("equal", time.Now().UnixNano()))
+	s.must(stream.Create(s.ctx, s2.StreamConfig{}))
+	writers := []*client.Writer{stream.Writer(s.ctx), stream.Writer(s.ctx)}
+	for turn, line := range []string{"a", "b", "c", "d", "ok", "ok"} { // First each must have noticed the other.
+		_ = errors.Join(writers[turn%2].Add(client.Text(line)), writers[turn%2].Flush()) // Close has the error.
+		time.Sleep(2 * time.Second)
+	}
+	s.kill(serverNames...)
+	_ = writers[0].Add(client.Text("ok"))
+	s.crash()
+	var least, most uint64
+	for _, w := range writers {
+		if err := w.Close(); !errors.Is(err, client.ErrUndecided) {
+			s.must(err)
+		}
+		p := w.Progress()
+		least, most = least+p.Records, most+p.Records+p.Undecided
+	}
+	if tail, err := stream.Tail(s.ctx); err != nil || tail.SeqNum < least || tail.SeqNum > most {
+		s.Fatalf("each acknowledged line must be stored, also among equal ones: %d are for %d to %d (%v)", tail.SeqNum, least, most, err)
+	}
 }
 
 func (s *proxySeed) trim() {

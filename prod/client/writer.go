@@ -18,8 +18,8 @@ const calm = time.Second
 
 // Writer appends many records. The first goes at once; while some are on their way, it gathers
 // others into batches. A Writer that is the only one of its stream goes on where it was cut off,
-// and no record is lost or in twice. While others keep appending as well, an answer that is lost
-// ends the Writer with ErrUndecided. It knows its own records by what is in them: if several append
+// and no record is lost or in twice. Once others have appended data as well, an answer that is lost
+// can end the Writer with ErrUndecided. It knows its own records by what is in them: if several append
 // to one stream, let no record of one be like a record of another.
 //
 // Behind an HTTP proxy that it or the server notices, a Writer sends one batch at a time, unless the
@@ -32,6 +32,7 @@ type Writer struct {
 	// Only run uses these.
 	stalled      bool  // the last session has stalled, and no batch has passed since
 	stallsBefore int64 // route.stalls when that session began
+	shared       bool  // another may have appended data, and not only trims and fences
 
 	mu      sync.Mutex
 	changed *sync.Cond
@@ -275,7 +276,7 @@ func (w *Writer) acked(first, end s2.Position) {
 	w.queue, w.sent, w.size = w.queue[1:], max(w.sent-1, 0), w.size-p.size
 	w.alone = first.SeqNum == w.next
 	if !w.alone {
-		w.rivalAt = time.Now()
+		w.rivalAt, w.shared = time.Now(), true
 	}
 	w.next, w.strict, w.onlyOne, w.heard = end.SeqNum, false, false, time.Now()
 	w.changed.Broadcast()
@@ -326,6 +327,10 @@ func (w *Writer) settle(err error) (_ error, hopeless bool) {
 	if w.strict {
 		return err, true
 	}
+	expected := w.next
+	w.mu.Unlock()
+	w.shared = w.shared || !w.s.hasOnlyCommands(w.ctx, expected, moved.Next)
+	w.mu.Lock()
 	// A single append of another, such as a trim, is no reason to give up safe retries.
 	w.others = !w.alone || time.Since(w.rivalAt) <= calm
 	w.next, w.alone, w.rivalAt = moved.Next, false, time.Now()
@@ -347,6 +352,9 @@ func (w *Writer) recover() (some bool, err error) {
 		first, end, same, err := w.s.stands(w.ctx, &in)
 		if err != nil || !same {
 			return some, err
+		}
+		if w.shared {
+			return some, errMayBeAnothers
 		}
 		w.acked(first, end)
 	}
