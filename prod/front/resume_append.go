@@ -32,6 +32,9 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 	}
 	out := &appendAnswer{continued: continued{ResponseWriter: w}, body: body, session: q.media == s2.Session, expects: duplex.ExpectsContinue(r)}
 	err = h.tryAppends(out, r, q, serve)
+	if out.status == 0 && isRefused(source) { // A forwarded try knows only that its body broke off.
+		err = errWindowTaken
+	}
 	h.holdBody(w, r, out, err)
 	switch {
 	case err == nil:

@@ -125,3 +125,27 @@ func TestALimitThatEndsAnUnconditionalPythonSessionIsLogged(t *testing.T) {
 		})
 	}
 }
+
+// Six bodies without a length are open before any sends. Then each sends fast.
+func TestAStreamedBodyIsRefusedAtItsFirstBytesIfTheWindowIsTaken(t *testing.T) {
+	for _, asked := range []string{"leader", "entry"} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newLimitedPair(t, front.TenantLimits{BytesPerSecond: 1 << 20}, asked, 2)
+			p.postBatch(5) // It opens the connection.
+			var posts sync.WaitGroup
+			for i := range 6 {
+				posts.Go(func() {
+					begin := pause(time.Second + time.Duration(i)*time.Millisecond)
+					got := p.post(s2.Text, io.MultiReader(begin, strings.NewReader(numberedLines(100)), pause(time.Second)))
+					refused := got.status == http.StatusTooManyRequests && strings.Contains(got.body, `"records":0,"undecided":0`)
+					if refused != (i >= 4) {
+						t.Errorf("at the %s, body %d: %v", asked, i, got)
+					}
+				})
+			}
+			if posts.Wait(); len(p.stored()) != 1+4*100 {
+				t.Errorf("at the %s, %d records are stored", asked, len(p.stored()))
+			}
+		})
+	}
+}
