@@ -2,7 +2,9 @@ package fleet
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 )
 
@@ -10,10 +12,13 @@ import (
 var PlainProxies = []string{"traefik", "caddy", "nginx", "haproxy"}
 
 // PlainProxy starts an HTTP proxy before a server, with the least configuration that keeps it on loopback, and returns
-// its URL. It skips the test if the program is not on PATH.
+// its URL. It skips the test if the program is neither on PATH nor installed by .ci/emulators.
 func (f *Fleet) PlainProxy(program string, server *Process) string {
+	cache, err := os.UserCacheDir()
+	must(f.tb, err)
+	f.tb.Setenv("PATH", os.Getenv("PATH")+":"+filepath.Join(cache, "nova/proxies/env/bin"))
 	if _, err := exec.LookPath(program); err != nil {
-		f.tb.Skipf("%s is not on PATH: install it from Debian or conda-forge", program)
+		f.tb.Skipf("%s is not on PATH: .ci/emulators proxies installs Traefik and Caddy, and Debian has the others", program)
 	}
 	address, upstream := f.freeAddress(), strings.TrimPrefix(server.URL, "http://")
 	file := func(name, layout string, args ...any) string {
