@@ -38,7 +38,6 @@ func TestTableIsBound(t *testing.T) {
 	}
 }
 
-// Spec I18.
 func TestAimsPrintAndParse(t *testing.T) {
 	var aims []faults.Aim
 	for i := range faults.Table {

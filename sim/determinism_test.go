@@ -126,8 +126,6 @@ func differ(a, b string) string {
 }
 
 // The difference of two logs is shown with the lines before it.
-//
-// Spec I11.
 func TestDiffer(t *testing.T) {
 	a := "1\n2\n3\n4\n5\n6\n7\n8\n9\n"
 	if got := differ(a, strings.Replace(a, "8", "x", 1)); got != "2\n3\n4\n5\n6\n7\n- 8\n+ x" {

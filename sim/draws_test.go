@@ -64,8 +64,6 @@ func TestAJumpEndsAWait(t *testing.T) {
 
 // A wait that began by a clock that was far behind ends soon after its time, once the clock is right:
 // the host looks at it now and then.
-//
-// Spec F14.
 func TestAWaitThatBeganBehindEndsInTime(t *testing.T) {
 	s := New(Config{Seed: 1})
 	p := &Proc{Sim: s, Skew: -tenMinutes}
@@ -86,8 +84,6 @@ func TestAWaitThatBeganBehindEndsInTime(t *testing.T) {
 
 // A host that checks its clock refuses every write while the clock is off by more than the skew.
 // Reads go on. Other hosts refuse nothing.
-//
-// Spec F11.
 func TestAWrongClockSendsNoWrite(t *testing.T) {
 	s := &Sim{Dials: DrawDials(ReplayTape(nil))}
 	audit, star := checkedActor{"auditor-0"}, namedActor("star-0")
@@ -120,8 +116,6 @@ func (checkedActor) Timekeeping() Timekeeping { return Timekeeping{HostChecksClo
 
 // A damaged row does not decode for anybody who reads it, alone or with others, until the damage is
 // over. Only rows that an operator could restore are damaged.
-//
-// Spec I18.
 func TestADamagedRowIsRestored(t *testing.T) {
 	s := New(Config{Seed: 1})
 	s.faulty = true

@@ -148,8 +148,6 @@ func (p *parkedRow) isBack(r *rig, now core.Ms) error {
 }
 
 // G8: an operator puts parked markers back: of every queue, of one, or one.
-//
-// Spec G8.
 func TestUnpark(t *testing.T) {
 	r := newRig(t)
 	ps := parkedRows(r.Now)
@@ -214,8 +212,6 @@ func TestUnparkOfWhatHasMovedOn(t *testing.T) {
 
 // Cut, told nothing, or raced by a second operator at every effect: a watcher
 // stands at every instant, and another run finishes.
-//
-// Spec G8.
 func TestUnparkConvergesAfterEveryCut(t *testing.T) {
 	for _, how := range cuts {
 		for k := 0; ; k++ {

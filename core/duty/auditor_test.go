@@ -42,7 +42,6 @@ func (l *lab) runProcessesUntil(until core.Ms, ps ...*labProc) {
 // share the shards; then nothing writes any more.
 //
 // Spec D1: Eight duties, each draining one due queue
-// Spec C17: The last stream is deleted. The backlog drains to nothing with no stream left.
 // Spec L8.
 func TestAuditorsToTheFixedPoint(t *testing.T) {
 	tier.Long(t)

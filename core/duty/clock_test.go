@@ -94,8 +94,6 @@ func TestATrimThatAWrongClockBegan(t *testing.T) {
 
 // TestADrainDoesNotSleepForTenYears: a pass that began by a clock ten years ahead ends
 // in a wait of the right one's, and what is dated far ahead is looked for again.
-//
-// Spec C7.
 func TestADrainDoesNotSleepForTenYears(t *testing.T) {
 	l := newLab(t)
 	l.Now += tenYears

@@ -118,8 +118,8 @@ func damagedHeadDoesNotStarve(t *testing.T, good int) {
 // A duty that ends Broken comes back ParkAfter times in all, a little later each
 // time, and is parked with its reason; one that ends Again comes back for ever.
 //
-// Spec G8: A marker that always fails: back off, then park with its reason; parked is still a
-// watcher
+// Spec G8: A marker that keeps failing backs off, and after definite failures is parked with its
+// reason; parked is still a watcher
 func TestFailedMarkersThinOutAndPark(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		l := newLab(t)
@@ -431,8 +431,6 @@ func TestPlacement(t *testing.T) {
 }
 
 // A backoff must not overwrite a marker that another killer armed at its time.
-//
-// Spec G4.
 func TestBackoffDoesNotOverwrite(t *testing.T) {
 	l := newLab(t)
 	m := l.armMarker(keys.Reap, 0, l.Now-1)

@@ -156,7 +156,6 @@ func TestReapGone(t *testing.T) {
 //
 // Spec G4: A marker that is armed while it is being resolved: compare-and-delete on the revision
 // that was read
-// Spec R72.
 func TestReapArmedMeanwhile(t *testing.T) {
 	for _, named := range []bool{false, true} {
 		l, e, _ := worldWithReapCheck(t, named)
@@ -165,9 +164,10 @@ func TestReapArmedMeanwhile(t *testing.T) {
 			p.Answer(0)
 		}
 		key := l.armReap(&e, l.Now) // the same key
+		armed := l.Row(key)
 		p.RunUntilWait()
-		if !l.HasRow(key) && len(l.Keys("due/reap/")) == 0 {
-			t.Errorf("named %v: the kill has no watcher", named)
+		if l.Row(key) != armed {
+			t.Errorf("named %v: the marker that was armed meanwhile is changed or gone", named)
 		}
 		drainReap(l)
 	}

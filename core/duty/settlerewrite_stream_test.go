@@ -57,9 +57,9 @@ func TestSettleRewriteWarms(t *testing.T) {
 // footers
 func TestSettleRewriteReadsOnlyWhatItNeeds(t *testing.T) {
 	l := rewriteWorld(t)
-	l.Dials.MarkersPerEra = 3
-	l.ripe(core.Express)
-	p := l.settleRewrite()
+	l.Now += l.Dials.AgeCap[core.Express] - 2000 // Only the first batch is due.
+	p := l.settleRewrite().RunBefore(core.KCreate)
+	l.Now += 2000 // The others become due, and so join the era.
 	for len(l.Keys("due/denorm")) == 3 {
 		p.Answer(0)
 	}

@@ -81,7 +81,6 @@ func TestTail(t *testing.T) {
 	}
 }
 
-// Spec R81.
 func TestRefusedFooters(t *testing.T) {
 	for name, cs := range map[string][]Chunk{
 		"no records":       {{Stream: 1, Len: 3}},

@@ -34,8 +34,6 @@ func drawMs(t *rapid.T) core.Ms {
 // a retry gets the same one
 // Spec RC1: `due/reap/{shard}/{graceEndMs}~{objectKey}` carries class, footer window and the
 // confirmed flag
-// Spec SR1: Each absorbed batch gets one batch marker, whether a running star, a closing star or a
-// settler absorbs it
 // Spec SR3.
 func TestGoldenKeys(t *testing.T) {
 	d := Settled{Bucket: "b", Stream: 9, Epoch: 3, First: 7, Revision: 2}

@@ -100,8 +100,6 @@ func TestWhoDeletes(t *testing.T) {
 
 // TestUnheard: a judge that is not told what clients ask for does not judge who trims or
 // deletes.
-//
-// Spec L10.
 func TestUnheard(t *testing.T) {
 	m := newModel(soundWorld())
 	m.judge.SetTime(1)

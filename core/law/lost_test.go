@@ -11,8 +11,7 @@ import (
 // Stream 9 has records [5, 7) in slot 2 of s1/3, and [7, 9) in slot 3. A row may say that
 // records are lost only if a person accepted the loss of the slot that held them.
 //
-// Spec L14: No row says that records are lost unless a person accepted the loss of the slots that
-// held them
+// Spec L14: No row says that records are lost unless a person accepted their loss
 func TestAPersonAcceptsALoss(t *testing.T) {
 	accept := func(m *model, epoch, slot uint64) {
 		m.judge.Apply(Change{Kind: LossAccepted, Loss: Loss{"s1", epoch, slot}})

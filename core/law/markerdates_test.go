@@ -67,8 +67,6 @@ func TestMarkersAreDueAtARealDate(t *testing.T) {
 
 // TestARipenedBatchStaysRipe: a batch marker that was made ripe for a teardown does not go
 // back to its age cap.
-//
-// Spec L12.
 func TestARipenedBatchStaysRipe(t *testing.T) {
 	d := core.SpecDials()
 	ageCap, linger := d.AgeCap[0], d.Linger[0]
@@ -95,8 +93,6 @@ func TestARipenedBatchStaysRipe(t *testing.T) {
 
 // TestParkedAfterSomeFailures: a marker is parked with its last definite failure, and no
 // sooner.
-//
-// Spec L12.
 func TestParkedAfterSomeFailures(t *testing.T) {
 	const early = "parked after 2 definite failures"
 	failed := func(n int) format.Attempts { return format.Attempts(n<<12 | 40) }
@@ -130,8 +126,6 @@ func TestParkedAfterSomeFailures(t *testing.T) {
 }
 
 // TestAnIntentIsCondemnedAfterItsGrace: not before, unless a wrong clock dated it.
-//
-// Spec L12.
 func TestAnIntentIsCondemnedAfterItsGrace(t *testing.T) {
 	d := core.SpecDials()
 	for _, c := range []struct {

@@ -65,8 +65,6 @@ func (m *model) output(cs ...chunk) {
 }
 
 // TestRecordTimesNeverFall: by no more than the clocks of the run are apart.
-//
-// Spec L5.
 func TestRecordTimesNeverFall(t *testing.T) {
 	for _, c := range []struct {
 		name, what string
@@ -96,8 +94,6 @@ func TestRecordTimesNeverFall(t *testing.T) {
 
 // TestAGateHoldsTheWalk: no row of a deleted stream goes while a batch marker stands at or
 // below the last slot that the stream's rows name.
-//
-// Spec L13.
 func TestAGateHoldsTheWalk(t *testing.T) {
 	for _, c := range []struct {
 		name, what string
@@ -126,8 +122,6 @@ func TestAGateHoldsTheWalk(t *testing.T) {
 }
 
 // TestAGCHasToBeWorthIt: as much of its object is dead as the dials say.
-//
-// Spec L12.
 func TestAGCHasToBeWorthIt(t *testing.T) {
 	for _, c := range []struct {
 		name, what string

@@ -113,6 +113,11 @@ func TestConserve(t *testing.T) {
 	check("the end missing", 2, lay.Window, func(cs []format.Chunk) []format.Chunk { return cs[:4] })
 	check("empty", 2, lay.Window, func(cs []format.Chunk) []format.Chunk { return nil })
 	check("a swap", 2, lay.Window, func(cs []format.Chunk) []format.Chunk { cs[2], cs[3] = cs[3], cs[2]; return cs })
+
+	o.Chunks = o.Chunks[:len(o.Chunks)-1] // What is left still agrees with the sources, and has no hole.
+	if _, err := LayOut(o, "std", reads); !errors.Is(err, ErrContradiction) {
+		t.Errorf("the layout of a plan that has lost its last chunk: %v", err)
+	}
 }
 
 func TestLayRefuses(t *testing.T) {

@@ -73,7 +73,7 @@ func TestShed(t *testing.T) {
 // What expires is a prefix, and it ends where the first record stands that has
 // not expired, as far as the row can say.
 //
-// Spec RT4: The records' timestamps give the first record to keep; only records that have refs are
+// Spec RT4: The records' arrival times give the first record to keep; only records that have refs are
 // considered
 func TestExpire(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -50,7 +50,7 @@ var scenes = map[string]func(t *testing.T) (*rig, uint64){
 // Spec OR1: `due/orphan/{shard}/{objectKey}`: the intent that every auditor publish arms before its
 // PUT, with the object's store and its birth time
 // Spec OR2: The publisher resolves it after its commit, with the exceptions of R26 and R27
-// Spec R46, R81, RC3, C42.
+// Spec R46, R81, RC3.
 func TestRewriteLife(t *testing.T) {
 	for name, scene := range scenes {
 		t.Run(name, func(t *testing.T) {
@@ -193,7 +193,7 @@ func TestRewriteTruncates(t *testing.T) {
 // TestRewriteRefuses: what stands at the key is not what any honest attempt
 // would have put there.
 //
-// Spec R18.
+// Spec R18, C8.
 func TestRewriteRefuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		stands func(m *Rewrite, good string) string
@@ -210,6 +210,11 @@ func TestRewriteRefuses(t *testing.T) {
 			tail, _ := format.EncodeTail(format.SettledObject, cs[0].Len, cs)
 			return string(make([]byte, cs[0].Len)) + tail
 		}, MidRow},
+		"the right chunks and a byte more": {func(m *Rewrite, _ string) string {
+			size := m.publish.layout.Window.Off + 1
+			tail, _ := format.EncodeTail(format.SettledObject, size, m.publish.layout.Footer.Chunks())
+			return string(make([]byte, size)) + tail
+		}, Contradiction},
 	} {
 		r := newRig(t)
 		r.putSpanRow(0, 0, 20, 1)

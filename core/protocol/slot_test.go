@@ -30,7 +30,7 @@ func objectReply(op *core.Op, body string) core.Reply {
 
 // C5, C10, C41: what each replica can say, alone and before a good one.
 //
-// Spec C5, G16, SR10.
+// Spec C5, G16.
 func TestReadSlotTable(t *testing.T) {
 	good, win := slotBytes()
 	wide := make([]format.Chunk, 2000) // its footer is longer than one tail read

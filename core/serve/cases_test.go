@@ -31,8 +31,8 @@ func (w *world) pausePut(p *proc) {
 //
 // Spec G5: A settled chain's writer is a zombie: every slot of the pipeline is fenced, fences go
 // last
-// Spec G17: Late replicas and late fences: a replica's request expires before its slot is trimmed, and
-// garbage is deleted only when no request can land any more
+// Spec G17: Late replicas and late fences: slots and garbage are deleted only after their requests
+// have expired. What lands even later is swept
 // Spec C1: A writer is paused before its slot PUT; the chain is settled and trimmed past that
 // slot; the PUT goes through. It must not be acknowledged, and the slot that came back must not
 // stay.
@@ -150,9 +150,11 @@ func TestEveryStoreAway(t *testing.T) {
 
 // G19: a stream's tail lies in an epoch that two crashes have left behind.
 //
-// Spec ST5: A star settles a chain that keeps it from opening a stream; the duty settles all others
+// Spec ST5: A star settles a chain that keeps it from opening a stream; the duty settles those that
+// nobody else does
 // Spec G19: An open first settles the epoch that the stream's writer record names, even if that star
 // has begun others since
+// Spec OR3.
 func TestOpenAfterTwoCrashes(t *testing.T) {
 	w := newWorld(t, 9, "a")
 	c := newClient(w)
@@ -322,7 +324,9 @@ func (w *world) batchOf(star string, epoch uint64, n int) (protocol.Chain, []pro
 // Spec R54: An absorbed slot counts as not yet rewritten exactly as long as its batch marker exists
 // Spec ST17: Refs into the chain's slots arm batch markers exactly as a live absorb would
 // Spec G15: A zombie's absorb has nothing to compare: head and writer record, only beyond the end
-// Spec G14, SR1.
+// Spec SR1: Each absorbed batch gets one batch marker, whether a running star, a closing star or a
+// settler absorbs it
+// Spec G14.
 func TestAbsorbersRace(t *testing.T) {
 	tier.Long(t)
 	for seed := range uint64(150) {

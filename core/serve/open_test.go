@@ -75,8 +75,6 @@ func TestTimesRiseOverAnOpen(t *testing.T) {
 }
 
 // Who cannot read where a stream ends, and of when its last record is, does not open the stream.
-//
-// Spec G20.
 func TestADamagedWriterRecordOpensNothing(t *testing.T) {
 	w := newWorld(t, 6, "a")
 	c := newClient(w)

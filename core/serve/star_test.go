@@ -14,6 +14,11 @@ import (
 // Spec OR3: A slot has no intent, because storing it commits it
 func TestLife(t *testing.T) {
 	w := newWorld(t, 1, "a", "b", "c")
+	w.AfterWrite = func(op *core.Op) {
+		if intents := w.Keys("due/orphan/"); len(intents) > 0 {
+			t.Fatalf("after %s there are intents: %v", op, intents)
+		}
+	}
 	c := newClient(w)
 	p := w.star("p1", "s1")
 	x, y := w.create("x"), w.create("y")

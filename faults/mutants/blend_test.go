@@ -75,8 +75,6 @@ func main() {
 
 // One build does what each of the builds of one bug alone does, and, asleep, what
 // the source does; what cannot sleep is built alone.
-//
-// Spec I17.
 func TestBlend(t *testing.T) {
 	tier.Long(t)
 	dir := t.TempDir()

@@ -34,7 +34,7 @@ var (
 // Spec I20: What a client is told is compared with what is stored: seeds kill the mutants
 // `trim-is-told-and-not-done`, `policy-is-told-and-not-set`, `read-plans-nothing` and
 // `read-claims-bytes-that-never-came`
-// Spec F3, F4, F9, F10, G11, G21.
+// Spec F3, F4, F9, F10, G11, G21, L8, L10, L11, L13, L14.
 func TestPlantedAreKilled(t *testing.T) {
 	tier.Mutants(t)
 	if testing.Short() {

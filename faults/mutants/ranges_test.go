@@ -69,7 +69,7 @@ func TestMutantsOnRanges(t *testing.T) {
 	}
 }
 
-// Spec I17, I6.
+// Spec I6.
 func TestStrategies(t *testing.T) {
 	tier.Long(t)
 	dir := t.TempDir()

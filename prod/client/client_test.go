@@ -218,6 +218,8 @@ func TestTheLifeOfAStream(t *testing.T) {
 
 // A Writer that is alone goes on after lost requests and answers: each record is in once, in its
 // place. So does a reader.
+//
+// Spec W4.
 func TestNothingIsLostAndNothingDoubled(t *testing.T) {
 	t.Parallel()
 	const records = 4000

@@ -131,8 +131,8 @@ func (s spoken) awaitLine(t *testing.T, text string) {
 	}
 }
 
-// Spec B9: A store that is away keeps no process from starting. It is down until it was
-// reached and found to be the cluster's; one that is not stays down, and a line says so
+// Spec B9: A cluster opens while a store is away, though `nova serve` waits for it. The store is down
+// until it proves to be the cluster's; a wrong one is logged
 func TestAStoreThatIsAwayAtTheStart(t *testing.T) { synctest.Test(t, testAStoreThatIsAwayAtTheStart) }
 func testAStoreThatIsAwayAtTheStart(t *testing.T) {
 	_, stores := clusterOn(t, DefaultDials())

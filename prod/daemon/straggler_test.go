@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,18 +10,22 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
 )
 
 // An auditor removes what has landed after the duties had finished with its key.
 //
-// Spec C1, C14.
+// Spec C1, C14, G17, OR7.
 func TestStragglersAreRemoved(t *testing.T) {
 	tier.Long(t)
 	synctest.Test(t, testStragglersAreRemoved)
 }
 func testStragglersAreRemoved(t *testing.T) {
-	c, stores := clusterOn(t, Brisk()) // Production sweeps once in six hours.
+	stores := memstores.Start(t, Brisk()) // Production sweeps once in six hours.
+	config, log := configOf(t, stores), make(spoken, 1000)
+	config.Log = slog.New(slog.NewTextHandler(log, nil))
+	c := opened(t, config)
 	stores.AllowDamage()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
@@ -59,4 +64,5 @@ func testStragglersAreRemoved(t *testing.T) {
 		await(core.Stat(core.Obj{Store: store, Key: key}), func(r core.Reply) bool { return r.Outcome == core.Absent })
 	}
 	await(core.Stat(core.Obj{Store: store, Key: live}), present)
+	log.awaitLine(t, "reclaim: orphan reclaimed")
 }

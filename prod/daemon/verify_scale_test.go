@@ -289,8 +289,6 @@ func TestVerifyOfManyKeys(t *testing.T) {
 
 // TestVerifyPartByPart: whatever is judged together, the verdict is the same, also
 // where something is wrong, and bytes are read.
-//
-// Spec C33.
 func TestVerifyPartByPart(t *testing.T) {
 	v := newVast(40)
 	c := v.cluster()

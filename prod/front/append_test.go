@@ -224,6 +224,8 @@ func TestLinesThatFailHalfWay(t *testing.T) {
 
 // Clients that never finish a line hold no more memory than the pools have, and whoever needs it
 // gets it.
+//
+// Spec H4.
 func TestSilentClientsGiveWay(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -91,6 +91,7 @@ func (s *session) ended(status int, part string) {
 	}
 }
 
+// Spec W3.
 func TestAppendSessions(t *testing.T) {
 	t.Parallel()
 	for name, set := range protocols {

@@ -214,8 +214,6 @@ func TestRotation(t *testing.T) {
 
 // A process that was killed leaves a torn segment. The next process begins another, and
 // gives no number twice.
-//
-// Spec I13.
 func TestTornTail(t *testing.T) {
 	dir := t.TempDir()
 	c := Config{Dir: dir}

@@ -144,8 +144,8 @@ func (a *aws) forget() {
 	do(a.t, s, core.Delete(core.Obj{Store: "aws", Key: s3store.CopiesKey}), nil, core.OK)
 }
 
-// Spec B6: AWS copies ranges only out of large objects. The probe sends one, once: the
-// answer is kept in the bucket
+// Spec B6: AWS copies ranges only out of large objects. The probe sends one, and keeps the answer in
+// the bucket until it is old
 func TestProbeCopiesOutOfALargeObjectOnce(t *testing.T) {
 	tier.Long(t)
 	a := newAWS(t)
@@ -184,8 +184,8 @@ func TestACopyThatTheServerLacksIsTheLast(t *testing.T) {
 	}
 }
 
-// Spec B7: A bucket that keeps versions shows that in the answer to a put, also where a
-// policy hides its state, and is refused
+// Spec B7: A new cluster refuses a versioned bucket, unless old versions expire or
+// `--s3-allow-versioning` is given. If a policy hides the versioning, it only warns
 func TestProbeSeesVersionsInTheAnswerToAPut(t *testing.T) {
 	a := newAWS(t)
 	defer a.forget()
@@ -197,8 +197,9 @@ func TestProbeSeesVersionsInTheAnswerToAPut(t *testing.T) {
 	}
 }
 
-// Spec B8: A bucket is refused whose lifecycle rules would take live data: they expire
-// objects, or move them to an archive class
+// Spec B8: A bucket is refused whose lifecycle rules expire or archive live objects, unless
+// `--s3-allow-unsafe-lifecycle` is given. Unreadable rules cause only a warning, and Azure's are never
+// read
 func TestProbeReadsLifecycleRules(t *testing.T) {
 	tier.Long(t)
 	a := newAWS(t)

@@ -108,6 +108,7 @@ func TestVersioningIsNoticedWhileRulesAreHidden(t *testing.T) {
 	}
 }
 
+// Spec B8.
 func TestAnAllowedRuleIsStillADanger(t *testing.T) {
 	s, log := provider(t, s3store.Config{AllowUnsafeLifecycle: true}, versioned(expiringRule, nil))
 	_, err := s.Probe(t.Context())

@@ -56,7 +56,6 @@ func do(t *testing.T, s *s3store.Store, op core.Op, b *exec.Body, want core.Outc
 	return r
 }
 
-// Spec G12.
 func TestProbeAccepts(t *testing.T) {
 	one, two := versity(t)
 	for _, s := range []*s3store.Store{one, two} {

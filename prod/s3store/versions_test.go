@@ -26,6 +26,7 @@ func versioned(rules string, next quirk) quirk {
 	}
 }
 
+// Spec B7.
 func TestProbeOfVersionedBuckets(t *testing.T) {
 	tier.Long(t)
 	const versions = "<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration>"
@@ -100,5 +101,20 @@ func TestADeleteMarkerIsNoObject(t *testing.T) {
 		do(t, s, core.Create(answer, nil, soon()), body("x"), core.Exists)
 		do(t, s, core.Delete(answer), nil, core.OK)
 		do(t, s, core.Create(answer, nil, soon()), body("x"), core.Refused)
+	}
+}
+
+// Spec B7.
+func TestHiddenVersioningOnlyWarnsANewCluster(t *testing.T) {
+	s, log := provider(t, s3store.Config{}, func(w http.ResponseWriter, r *http.Request) bool {
+		w.Header().Set("X-Amz-Version-Id", "1")
+		if r.Method == http.MethodDelete {
+			w.Header().Set("X-Amz-Delete-Marker", "true")
+		}
+		return refusing(403, "AccessDenied", func(r *http.Request) bool { return r.URL.Query().Has("versioning") })(w, r)
+	})
+	must(t, s.CheckNew(t.Context(), format.Cluster{ID: s3store.NewID()}))
+	if _, err := s.Probe(t.Context()); err != nil || log.saying("--s3-allow-versioning") != 1 {
+		t.Errorf("the probe returns %v, and logs:\n%s", err, &log.text)
 	}
 }

@@ -28,6 +28,8 @@ func (h *heldBack) Write(line []byte) (int, error) {
 }
 
 // That the hold ends after an hour is tested in prod/dirstore.
+//
+// Spec C7, G11.
 func TestAClockAYearAheadDeletesNothing(t *testing.T) {
 	tier.Long(t)
 	const day = 24 * 3_600_000

@@ -212,8 +212,8 @@ func TestCountingDoesNotWaitForEtcd(t *testing.T) {
 // Two clients are connected when a star is told to end: one has sent nothing yet, the other
 // is silent half-way through an append.
 //
-// Spec H1: Clients that are silent do not keep a star from ending in good order: it takes
-// less than three seconds, and whoever appends is told which of his records are in
+// Spec H1: Silent clients delay a star's orderly end by less than three seconds, and whoever appends
+// is told which records are in
 func TestSilentClientsDoNotHoldUpTheEnd(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {

@@ -62,7 +62,7 @@ func TestEveryPairOfCuts(t *testing.T) {
 // TestEveryErrorAndCut answers an effect badly, and cuts what comes of it: the same run
 // at any change after that one, or else the next run.
 //
-// Spec D2, ND1, ND2, ND3, R66, ST5.
+// Spec D2, ND1, ND3, R66, ST5.
 func TestEveryErrorAndCut(t *testing.T) {
 	tier.Computing(t)
 	strikeTwice(t, errorAndCut, ofAPush)

@@ -16,7 +16,7 @@ var differInFormat1 = []string{"absorb", "append", "open", "delete", "policy"}
 //
 // Spec D2: Each duty has a marker that arms it, steps, what it arms next, and converges when it is
 // run again after a crash
-// Spec ND1, ND2, ND3, R66, ST5.
+// Spec ND1, ND3, R66, ST5.
 func TestEveryCut(t *testing.T) {
 	tier.Computing(t)
 	strikeEverywhere(t, stages, "", cuts)
@@ -25,7 +25,7 @@ func TestEveryCut(t *testing.T) {
 // TestEveryError answers each effect of each stage's process badly, in each way,
 // until a run has no such effect.
 //
-// Spec C5, D2, ND1, ND2, ND3, R66, ST5.
+// Spec C5, D2, ND1, ND3, R66, ST5.
 func TestEveryError(t *testing.T) {
 	tier.Computing(t)
 	strikeEverywhere(t, stages, "", answers)

@@ -40,7 +40,7 @@ var destroyers = map[string][]string{
 // constructor, and other constructors of the same kind.
 var kinds = map[string]string{"core.KDelete": "core.Delete", "core.KList": "core.List", "core.ListChain": "core.List", "core.KAbort": "core.Abort", "core.KListUploads": "core.ListUploads"}
 
-// Spec ND5, OR3, R58.
+// Spec ND5, R58.
 func TestWhoDestroysAndWhoLists(t *testing.T) {
 	found := map[string][]string{}
 	sources(t, func(file, pkg string, src []byte) {

@@ -13,7 +13,7 @@ import (
 // TestAKeptFooterMustBeGood: an object whose footer a reader keeps stands, with the same
 // bytes, until the footer's time has run out, and no longer.
 //
-// Spec F12, L11.
+// Spec L11.
 func TestAKeptFooterMustBeGood(t *testing.T) {
 	at := core.Obj{Store: "std-a", Key: keys.Settled{Bucket: "b", Stream: 7, Epoch: 1, HasInc: true}.Key()}
 	for _, c := range []struct {

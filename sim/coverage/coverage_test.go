@@ -51,8 +51,6 @@ func TestCrashTable(t *testing.T) {
 
 // A run that has passed a crash point without a cut is cut there if it is made again with an aim, on
 // the side of the aim.
-//
-// Spec I3.
 func TestScoutsLeadBack(t *testing.T) {
 	tier.Long(t)
 	const seed = 11
@@ -90,8 +88,6 @@ func TestScoutsLeadBack(t *testing.T) {
 }
 
 // Counting crash points does not change a run.
-//
-// Spec I3.
 func TestCoverChangesNothing(t *testing.T) {
 	for seed := range uint64(3) {
 		c := sim.Config{Seed: seed, Effects: 800, Scene: clients.Nova}

@@ -267,8 +267,6 @@ func TestStrategiesFind(t *testing.T) {
 
 // In settle-wide two members are rewritten at the same time: two effects are in flight, beside
 // the wait for a marker.
-//
-// Spec I4.
 func TestTheWideWorldIsWide(t *testing.T) {
 	_, x := searchWithGuesses(FindWorld("settle-wide"), Options{Limit: 5_000})
 	most := uint8(0)

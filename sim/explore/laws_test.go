@@ -3,8 +3,6 @@ package explore
 import "testing"
 
 // Law 4 allows a deletion to be early by as much as the clocks of the actors are apart.
-//
-// Spec L4.
 func TestSpread(t *testing.T) {
 	w := reapTwo()
 	if w.clockSpread() != 0 {

@@ -132,8 +132,6 @@ func TestPage(t *testing.T) {
 
 // A button of the page leads to the first fault or cut. In the run without faults nobody
 // ends the stars either.
-//
-// Spec I10.
 func TestPageFindsTheFirstFault(t *testing.T) {
 	tier.Long(t)
 	plan := faults.Plan{}
@@ -285,8 +283,6 @@ func TestPageStates(t *testing.T) {
 }
 
 // The page of a breach has its story, and shows the objects that the breach names first.
-//
-// Spec I10.
 func TestPageOfABreach(t *testing.T) {
 	c := sim.Config{Seed: 13, Effects: 900, Scene: func(s *sim.Sim) {
 		clients.Nova(s)

@@ -123,8 +123,6 @@ func (leftActor) Gave(p *sim.Proc, _, v string) {
 }
 
 // A shorter record of a breach of law 8 must leave the same kind of work over.
-//
-// Spec I9.
 func TestShrinkKeepsWhatIsLeft(t *testing.T) {
 	tier.Long(t)
 	scene := func(s *sim.Sim) { s.StartProcess(leftActor{}) }

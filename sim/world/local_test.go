@@ -40,8 +40,6 @@ func TestLocalRevisions(t *testing.T) {
 
 // No machine can tell local revisions from the cluster's: the same transactions,
 // with the marks that each world handed out, have the same outcomes.
-//
-// Spec I5.
 func TestLocalRevisionsCompareAlike(t *testing.T) {
 	keys := []string{"a", "b", "c"}
 	rapid.Check(t, func(t *rapid.T) {

@@ -47,6 +47,15 @@ func TestSimRecords(t *testing.T) {
 	}
 }
 
+// Spec I3.
+func TestARunThatCoversTooLittleFails(t *testing.T) {
+	tier.Long(t)
+	code, out, errs := nova(t, "", "sim", "run", "--seeds", "6", "--effects", "1", "--instant", "--record=", "--cover", "--counters")
+	if code != 1 || !strings.Contains(out, " 0 broken\n") || !strings.Contains(out, "uncovered: ") || !strings.Contains(out, "FAIL: ") {
+		t.Errorf("exit %d:\n%.2000s%s", code, out, errs)
+	}
+}
+
 func TestWritingAFilePrintsNoLog(t *testing.T) {
 	tier.Long(t)
 	for _, flag := range []string{"--html", "--picture"} {

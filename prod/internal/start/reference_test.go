@@ -54,6 +54,7 @@ func outcome(f Facts) string {
 	return map[Action]string{Serve: "serves", Create: "creates one", Restore: "restores", Wait: "waits", Refuse: "refuses"}[action]
 }
 
+// Spec B9.
 func TestReference(t *testing.T) {
 	var page strings.Builder
 	page.WriteString(aboutStarts)
