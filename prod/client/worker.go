@@ -67,7 +67,7 @@ func (c *Client) workOn(ctx context.Context, disk positions.Disk, w Worker) erro
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &work{Worker: w, c: c, file: file, isFirstRun: file.Cluster == "", behind: map[string]*backlog{}, results: make(chan readResult, maxReading)}
+	r := &work{Worker: w, c: c, file: file, isNewFile: file.Cluster == "", behind: map[string]*backlog{}, results: make(chan readResult, maxReading)}
 	err = r.run(ctx)
 	unsaved := cmp.Or(r.save(), file.Close())
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) { // The caller expects that error, and would miss the other.
@@ -82,7 +82,7 @@ type work struct {
 	c    *Client
 	file *positions.File
 
-	isFirstRun bool                // the file of positions is new
+	isNewFile  bool                // until the first list into a new file of positions has ended
 	listed     bool                // a page of a list has come
 	listCost   time.Duration       // how long the servers have worked on the last list
 	stuckSince time.Time           // when only failing streams were left; zero once one of them is read

@@ -67,6 +67,7 @@ func (r *work) list(ctx context.Context) error {
 			r.compare(s, origin)
 		}
 	}
+	r.isNewFile = false
 	if uniform { // A restore or a change of the token between two pages could hide a stream.
 		r.forgetAllBut(seen, origin)
 	}
@@ -94,6 +95,9 @@ func (r *work) compare(s s2.StreamTail, origin s2.ListOrigin) {
 			r.forget(p, true)
 		}
 		p = positions.Position{ID: s.ID, Created: created}
+		if r.isNewFile {
+			p.Initial = tail
+		}
 	}
 	p.Stream, p.Scope, p.Listed = s.Name, origin.Scope, tail
 	switch {

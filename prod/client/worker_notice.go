@@ -15,7 +15,7 @@ type Notice struct {
 	// Restored says of a Deleted stream that it has vanished across a restore: a restored copy may lack it.
 	Restored bool
 	// Missed says that the worker's results lack records, or that a restore may have lost some. It is false for
-	// trimmed beginnings under a new file of positions, and for a deletion without known unread records.
+	// a trimmed beginning that is older than the file of positions, and for a deletion without known unread records.
 	Missed bool
 }
 

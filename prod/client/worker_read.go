@@ -139,7 +139,7 @@ func (r *work) deliver(ctx context.Context, b *backlog, p positions.Position, re
 
 func (r *work) skip(why NoticeKind, p positions.Position, to uint64) positions.Position {
 	if to > p.Next {
-		predatesWorker := why == Trimmed && p.Next == 0 && r.isFirstRun
+		predatesWorker := why == Trimmed && p.Next == 0 && to <= p.Initial
 		r.Report(Notice{Kind: why, Stream: p.Stream, ID: p.ID, From: p.Next, To: to, Missed: !predatesWorker})
 		p.Next, p.Timestamp = to, 0
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"nova/cmd/internal/cmdio"
@@ -19,10 +20,14 @@ const (
 	atomicWrite = 4 << 10
 )
 
-var errOutputUnread = errors.New("the reader of the output has not taken the last records")
+var (
+	errOutputUnread = errors.New("the reader of the output has not taken the last records")
+	errRecordCut    = errors.New("the output may end with half a record, because its reader has not taken the rest in time")
+)
 
 // recordWriter writes records to standard output. When its context ends it stops after a whole record, even if the
-// output is a full pipe. A terminal gets control characters as escapes, and a pipe or file the bytes as they are.
+// output is a full pipe, or else returns errRecordCut.
+// A terminal gets control characters as escapes, and a pipe or file the bytes as they are.
 type recordWriter struct {
 	ctx       context.Context
 	to        io.Writer
@@ -30,6 +35,7 @@ type recordWriter struct {
 	mode      fs.FileMode
 	terminal  bool
 	graceOver chan struct{}
+	writing   atomic.Int64 // bytes of the current system call
 
 	text []byte // of the records that were added since the last write
 	cuts []int  // the offsets in text at which one system call ends and the next begins
@@ -80,6 +86,9 @@ func (w *recordWriter) write() error {
 	case err := <-written:
 		return err
 	case <-w.graceOver:
+		if w.writing.Load() > atomicWrite {
+			return errRecordCut
+		}
 		return errOutputUnread
 	}
 }
@@ -90,6 +99,7 @@ func (w *recordWriter) writePieces() error {
 		if err := w.ctx.Err(); err != nil {
 			return err
 		}
+		w.writing.Store(int64(to - from))
 		if _, err := w.to.Write(w.text[from:to]); err != nil {
 			return err
 		}

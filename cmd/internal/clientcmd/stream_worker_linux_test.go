@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"nova/cmd/internal/cli"
 	"nova/prod/s2"
 )
 
@@ -123,16 +125,24 @@ func TestASignalLeavesWholeRecordsInAFullPipe(t *testing.T) {
 	}
 }
 
-func TestASignalEndsAWriteThatNobodyTakes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		reader, writer := io.Pipe()
-		defer func() { _ = reader.Close() }()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		if err := printRecords(newRecordWriter(ctx, writer), endless(oneRecord), s2.Text, 0); !errors.Is(err, errOutputUnread) {
-			t.Error(err)
-		}
-	})
+func TestASignalEndsAFollowerWhoseOutputIsFull(t *testing.T) {
+	for size, code := range map[int]int{80: 0, 600_000: 1} {
+		withRebooting(t, func(r *rebooting) {
+			r.run("append s", strings.Repeat("x", size)+"\n").wantExit(0)
+			reader, writer := io.Pipe()
+			defer func() { _ = reader.Close() }()
+			ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
+			defer cancel()
+			var errs strings.Builder
+			c := newStream(&streamCommand{Remote: Remote{over: &http.Transport{DialContext: r.dial}}})
+			c.SetArgs([]string{"read", "s", "--follow"})
+			c.SetOut(writer)
+			c.SetErr(&errs)
+			if got := cli.Execute(ctx, c, 1); got != code || strings.Contains(errs.String(), "half a record") != (code == 1) {
+				r.Errorf("in a record of %d bytes it exits with %d, want %d: %s", size, got, code, &errs)
+			}
+		})
+	}
 }
 
 func TestARecordDoesNotContinueTheHalfLineOfAnEarlierRun(t *testing.T) {

@@ -195,6 +195,7 @@ func TestExecIsRefusedWithoutAShellOrATemporaryFolder(t *testing.T) {
 func TestAWorkerFailsOnceForRecordsThatItHasMissed(t *testing.T) {
 	withTailServer(t, 0, func(s *tailServer) {
 		s.streams = map[string]recordRange{"m/a": {2, 3}, "m/done": {}, "m/restored": {}}
+		s.wantRun(1, "", "has failed", "--exec", "false")
 		s.wantRun(0, "m/a 2", "records 0 to 1 were trimmed")
 		s.streams["m/a"] = recordRange{8, 9}
 		s.wantRun(1, "m/a 8", "records 3 to 7 were trimmed")

@@ -34,6 +34,7 @@ type Position struct {
 	Next      uint64 `json:"next"`                // the first record that is not delivered
 	Timestamp uint64 `json:"timestamp,omitempty"` // of the record before Next
 	Listed    uint64 `json:"listed,omitempty"`    // the tail in the last list, while Next is below it
+	Initial   uint64 `json:"initial,omitempty"`   // the tail in the first list of this file, while Next is 0
 	// Generation is that of the cluster in which the stream is known to have the delivered records; 0: none.
 	Generation uint32 `json:"generation,omitempty"`
 	Scope      string `json:"scope,omitempty"` // of the last list that had the stream; "": a list of another scope lacks it
@@ -154,6 +155,9 @@ func (f *File) All() iter.Seq[Position] { return maps.Values(f.all) }
 
 // Put sets a position in memory.
 func (f *File) Put(p Position) {
+	if p.Next > 0 {
+		p.Initial = 0
+	}
 	if p.Listed <= p.Next {
 		p.Listed = 0
 	}
