@@ -93,6 +93,9 @@ func acceptsFlags(t *testing.T, nova novabin.Binary, released, listed []string) 
 		if !known || !slices.Contains(listed, strings.TrimSpace(command+" --help")) {
 			t.Errorf("gone or changed: %s", line)
 		}
+		if slices.Contains([]string{"-s3", "-cloud-endpoint", "-etcd", "-object-cache-instances"}, name) {
+			value = "=http://unused.invalid:1" // Addresses are checked as they are parsed.
+		}
 		hidden[command] = append(hidden[command], "-"+name+value)
 	}
 	for command, flags := range hidden {
