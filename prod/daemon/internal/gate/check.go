@@ -165,8 +165,8 @@ func (g *Gate) confirm(store core.Store, c *backup.Check, began backup.Instant, 
 	if g.state == checked {
 		g.rules.Confirm(c.Confirmed, g.Now())
 		g.confirmer = store
-		g.wake()
 	}
+	g.wake() // The lease is renewed in every state.
 }
 
 func (g *Gate) confirmed() core.Ms {
