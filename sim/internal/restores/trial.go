@@ -91,8 +91,8 @@ func (c *Cluster) tryRestore(w *world.World, fromOlder bool, when string) {
 		c.BreakLaw(law.Acked, "%s fails while %s: %s %v", when, report.Phase, report.Why, report.Losses)
 	case !fromOlder && report.Damaged != nil:
 		c.BreakLaw(law.Acked, "%s finds %s damaged", when, report.Damaged[0])
-	case report.Void > 0:
-		c.BreakLaw(law.Acked, "%s leaves out %d log objects, and the metastore has no copy", when, report.Void)
+	case report.Void > int64(len(c.undoneLogs)): // The checks below still demand all that was acknowledged.
+		c.BreakLaw(law.Acked, "%s leaves out %d log objects, and rollbacks have undone only %d", when, report.Void, len(c.undoneLogs))
 	default:
 		c.judgeChanges(w, when)
 		c.judge.JudgeCopy(w, when)
