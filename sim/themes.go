@@ -23,6 +23,7 @@ import (
 //   - late slots: Copies of slots land after their trim.
 //   - bursts: One rare request comes up to eight times at once.
 //   - deletions: Settled streams are deleted early, so that their objects go while faults still strike.
+//   - backlogs: Short batches wait for a late age cap or a paused queue, so that rounds have work.
 //
 // With the first two, copies of backups are damaged too, and some clusters get format 3 only as the
 // faults end. In a fifth of all runs no footer fits into the read of a tail. Most runs aim second
@@ -40,6 +41,7 @@ const (
 	LateSlots      Theme = "late-slots"      // copies of slots land after their trim
 	Bursts         Theme = "bursts"          // one rare request comes many times at once
 	Deletions      Theme = "deletions"       // objects are reaped under faults, with cuts at the crash table
+	Backlogs       Theme = "backlogs"        // many batches of several chains wait for their rewrite
 )
 
 // themeEffects is how long the faults last if a theme needs several read graces.
@@ -60,6 +62,9 @@ func (s *Sim) drawTheme() {
 	if o.Theme == NoTheme && s.Plan.Has(faults.Late) && keepsBackups(s.choose) {
 		o.Theme = LateSlots
 	}
+	if o.Theme == NoTheme && s.choose("backlogs", 2) == 0 {
+		o.Theme = Backlogs
+	}
 	o.SecondFaults = o.SecondFaults || o.Theme != NoTheme
 	o.Trials = keepsBackups(s.choose) || s.choose("trials", 2) == 0
 	hasDamage := o.Theme == DamagedObjects || o.Theme == DamagedSlots
@@ -68,7 +73,7 @@ func (s *Sim) drawTheme() {
 	if settlesSoon {
 		d.Linger, d.AgeCap = [core.Classes]core.Ms{150, 150}, [core.Classes]core.Ms{400, 300}
 	}
-	if s.Effects == 0 && (settlesSoon || o.Theme == DeadStars) {
+	if s.Effects == 0 && (settlesSoon || o.Theme == DeadStars || o.Theme == Backlogs) {
 		s.Effects = themeEffects
 	}
 	switch o.Theme {
@@ -92,6 +97,13 @@ func (s *Sim) drawTheme() {
 		if s.choose("busy chains", 2) == 0 { // Teardowns share rounds of rewrites.
 			d.AgeCap, d.SizeTrigger, d.SpreadSlots = [core.Classes]core.Ms{7000, 7000}, 6000, 1
 			d.Linger, d.StagedBytes = [core.Classes]core.Ms{2000, 2000}, 20_000
+		}
+	case Backlogs:
+		d.SettleBatch, d.ScanPage, d.SizeTrigger, d.SpreadSlots = 1, 1, 64, 24
+		d.AgeCap, d.StagedBytes = [core.Classes]core.Ms{12_000, 12_000}, 1<<20 // Only kept bytes cause a round.
+		if s.choose("small cache", 2) == 0 {
+			d.SettleBatch, d.ScanPage, d.SizeTrigger = 2, 2, 300
+			d.AgeCap, d.StagedBytes = [core.Classes]core.Ms{3000, 2000}, 4000
 		}
 	case Deletions, NoTheme:
 	}

@@ -12,6 +12,7 @@ import (
 	"nova/core/serve"
 	"nova/sim"
 	"nova/sim/checks"
+	"nova/sim/internal/lateness"
 	"nova/sim/internal/trials"
 	"nova/sim/world"
 )
@@ -26,6 +27,7 @@ func (w *Workload) beginTheme(s *sim.Sim) {
 	}
 	checks.ObserveFindings(s, w.judge)
 	checks.ObserveStars(s, w.judge)
+	lateness.Observe(s, w.judge)
 	if s.Options.Trials {
 		trials.Observe(s, w.judge)
 	}
@@ -45,6 +47,12 @@ func (w *Workload) fitProfile(s *sim.Sim) {
 	case sim.DamagedSlots, sim.DeadStars, sim.LateSlots:
 		lasting.streams = 1 + s.Tape().Choose(3)
 		w.profile, w.hasBasin, w.mishapEvery = lasting, false, 0
+	case sim.Backlogs:
+		lasting.streams, lasting.bundle = 4, 3
+		if s.Dials.SettleBatch == 1 { // Half of the slots are rewritten after their linger, and the others keep them.
+			lasting.bundle, lasting.fat = 1, true
+		}
+		w.profile, w.hasBasin, w.deletesMuch, w.mishapEvery = lasting, false, false, 0
 	case sim.Deletions:
 		w.profile, w.hasBasin = lasting, false
 	case sim.ChangingStores:
@@ -85,6 +93,9 @@ func (w *Workload) askByTheme(s *sim.Sim) bool {
 		w.changeStores(s)
 	case theme == sim.DeadStars && t.Chance(1, 4):
 		w.buryStar(s)
+	case theme == sim.Backlogs && t.Chance(1, 512):
+		s.CountRequest(sim.AskPause)
+		w.pause(s, &sim.Request{Kind: sim.AskPause.String(), Part: int(keys.Denorm), HoldFor: 2 * s.Dials.ReadGrace})
 	case theme == sim.Bursts && t.Chance(1, 32):
 		requests := []func(*sim.Sim){w.findEnd, w.findEnd, w.create, w.open, w.trim, w.delete, w.policy, w.readAsServer, w.appendInVain, w.appendInVain}
 		request := requests[t.Choose(len(requests))]

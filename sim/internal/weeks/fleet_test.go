@@ -3,7 +3,6 @@ package weeks
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"nova/core"
@@ -28,12 +27,10 @@ type fleet struct {
 	stars   []*sim.Proc
 	auditor *sim.Proc
 	streams []*loads.Stream // that were created
-
-	firstEra, lastBatch core.Ms // when the first era began, and the last batch marker went
 }
 
 // runFleet runs a load, and holds it to the general bounds.
-func runFleet(t *testing.T, load *loads.Load, shards int) *fleet {
+func runFleet(t *testing.T, load *loads.Load, shards int) {
 	t.Helper()
 	d := shipped.Dials()
 	d.AgeCap[core.Standard] = load.AgeCap
@@ -54,20 +51,10 @@ func runFleet(t *testing.T, load *loads.Load, shards int) *fleet {
 		t.Fatalf("%d steps are left: %v", len(f.steps), err)
 	}
 	f.judge.Report(t, f.sim.World, f.sim.Now(), loads.Requests{Puts: f.Puts, Gets: f.Gets, SlotBytes: f.SlotsFetched}, loads.Requests{})
-	return f
 }
 
-// WorldChanged times the rewrites. The judge counts the objects.
-func (f *fleet) WorldChanged(s *sim.Sim, _ *core.Op, changes []world.Change) {
-	for i := range changes {
-		switch key := changes[i].Key; {
-		case strings.HasPrefix(key, "lease/chain/") && f.firstEra == 0:
-			f.firstEra = s.Now()
-		case strings.HasPrefix(key, "due/denorm/"):
-			f.lastBatch = s.Now()
-		}
-	}
-}
+// WorldChanged replaces the meter's: the judge counts the objects.
+func (f *fleet) WorldChanged(*sim.Sim, *core.Op, []world.Change) {}
 
 // fleetStar is a star that tells its fleet of each answer.
 type fleetStar struct {
