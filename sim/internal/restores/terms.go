@@ -34,7 +34,7 @@ func positionOf(m *world.Meta) *logPosition {
 // awaitsTerm reports whether a fleet may not stamp yet. A term can void nothing without a rollback or a late
 // log object. The other fleets therefore stamp at once, and so also cover the logs of releases without terms.
 func (c *Cluster) awaitsTerm(f *fleet) bool {
-	termsMatter := f.snapshot != nil || (c.LosesMetastore() && c.Options.LateCreates)
+	termsMatter := f.isSnapshot || (c.LosesMetastore() && c.Options.LateCreates)
 	return termsMatter && !f.hasTerm
 }
 
@@ -59,24 +59,25 @@ func (g *gate) stepTerm(t core.Turn) bool {
 // noteStraggler notes the late object of a proposal or a change that a rollback has undone. It shows the
 // rollback, although the check of the snapshot may have passed. A log object does so only until the next term.
 func (c *Cluster) noteStraggler(writer *fleet, key string) {
-	f := cmp.Or(c.next, c.fleet)
+	if writer == nil || writer.rolledBackTo == nil {
+		return
+	}
+	f, kept := cmp.Or(c.next, c.fleet), writer.rolledBackTo
 	if generation, term, err := keys.ParseTermObject(key); err == nil {
-		if writer != f && f.snapshot != nil && generation == f.generation && term > f.snapshot.term.Proposed {
+		if f.isSnapshot && generation == f.generation && term > kept.term.Proposed {
 			f.lacksTerm = true
 		}
 		return
 	}
 	generation, stamp, term, err := keys.ParseLogInTerm(key)
-	if err != nil || writer == nil || writer.rolledBackTo == nil {
-		return
-	}
-	if kept := writer.rolledBackTo; stamp <= kept.stamp && term <= keys.LogTermOf(kept.term.Current) { // No run has so many terms that they wrap.
+	undone := stamp > kept.stamp || term > keys.LogTermOf(kept.term.Current) // No run has so many terms that they wrap.
+	if err != nil || !undone {
 		return
 	}
 	if !slices.Contains(c.undoneLogs, key) {
 		c.undoneLogs = append(c.undoneLogs, key)
 	}
-	if f.snapshot != nil && generation == f.generation && !f.hasTerm {
+	if f.isSnapshot && generation == f.generation && !f.hasTerm {
 		f.lacksLog = true
 	}
 }
