@@ -19,10 +19,11 @@ var noLease core.Version
 //
 //   - gcReadStream, gcFindEntry, gcReadWatermark only read. If the stream is deleted, or no entry
 //     names the old object, nothing is copied: gcArmReap follows.
-//   - gcPublish writes an intent, and then the new object, with the chunks that end above the
-//     watermark.
+//   - gcPublish writes an intent with its schedule row, and then the new object, with the chunks that
+//     end above the watermark. If that object is damaged, it condemns the intent.
 //   - gcSwapEntry replaces the entry: { stream@, intent@, ref@ ; +ref, +due/reap for the old object }.
-//     If the ref has changed, the duty ends Again.
+//     If the ref has changed, the duty ends Again. If an adopted object begins with a dead chunk, it
+//     gets a reap-check too.
 //   - gcArmReap ends the duty: { M@ ; −M, +due/reap for the old object }.
 //
 // The duty never resolves the intent. The orphan duty does that once it finds the new entry.
@@ -32,14 +33,19 @@ var noLease core.Version
 //   - gcEmptyEntry, if no chunk ends above the watermark:
 //     { M@, stream@, ref@ ; −M, +ref{LiveFrom=End}, +due/reap }.
 //   - gcCheckDamage records that the old object is missing or damaged (decision 0160), and gcResolve
-//     sends { M@, damage@ ; −M }. The entry still watches the object.
+//     sends { M@, damage@ ; −M }. The entry still watches the object. Before format 3 nothing is
+//     recorded: the duty ends Broken, and M stays.
 //   - gcArmTrimCheck, if M names a slot: { M@ ; −M, +due/trimcheck }.
+//
+// If gcCheckDamage finds the records intact or no longer live, it deletes any row about their damage.
+// For an intact object, that transaction also arms a reap-check.
 //
 // A crash before the last transaction leaves M, and the next run starts from the beginning.
 //
-//   - During or after gcPublish it leaves the intent, which watches the new object or its unfinished
+//   - Once gcPublish has written the intent, that watches the new object or its unfinished
 //     upload. The entry still names the old object. The next run adopts the intent and a finished
-//     object. If no run commits that object, the orphan duty deletes it.
+//     object, unless the intent was condemned for its age or a damaged output. If no run commits that
+//     object, the orphan duty deletes it.
 //   - After gcSwapEntry the entry and the intent watch the new object, and M and a reap-check the old
 //     one. The next run finds no entry for the old object, and goes to gcArmReap.
 type GCRewrite struct {

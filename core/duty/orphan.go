@@ -21,8 +21,8 @@ import (
 //   - orphanCondemn moves M to a key with the object's incarnation, ripe one read grace later:
 //     { M@, sched@ ; −M, −sched, +M{condemned, look=none}, +sched }. From here on no commit under the
 //     intent can succeed.
-//   - orphanProbe reads the object's footer, and then the refs of its chunks. If a ref names the
-//     object and its footer is damaged, orphanCheckDamage records that.
+//   - orphanProbe reads the object's footer, and then the refs of its chunks. If a ref names live records
+//     in the object and its footer is damaged, orphanCheckDamage records that, from format 3 on.
 //   - orphanListUploads, orphanAbortUploads abort the key's uploads, until a listing is empty.
 //   - orphanRecordLook ends the run, and makes M ripe one read grace later:
 //     { M@, sched@ ; +M{look = nothing | dead | visible, judgedAt=now}, −/+ sched }.
@@ -31,14 +31,17 @@ import (
 // backups cover M or look = visible. It probes and aborts like the first. Then orphanDecide takes the
 // first case that applies:
 //
-//   - A ref names the object, or look = visible: resolve. The ref watches the object, or the
-//     reap-check that was armed when the ref was dropped.
+//   - The probe finds a live chunk, or a damaged footer under an entry with live records, or look =
+//     visible: resolve. The ref watches the object, or the reap-check that was armed when the ref was dropped.
 //   - There is no object: resolve.
 //   - look = nothing: orphanRecordLook again, with look = dead. The store may have lost the object
 //     while a ref named it, and got it back.
 //   - look = dead: orphanDelete deletes the object; if that succeeds, resolve. A restore may have
 //     undone the commit of an intent that is older than it, so for such an intent orphanFindCopy must
 //     first find the live records in other objects.
+//
+// If orphanCheckDamage finds the records intact or no longer live, it deletes any row about their damage.
+// For an intact object, that transaction also arms a reap-check.
 //
 // To resolve is orphanReadFormat and orphanResolve: { M@, sched@ ; −M, −sched, +late/{object} }. The
 // row of late/, which needs format 2 and Dials.LateSweep, watches the key for stragglers. If the late

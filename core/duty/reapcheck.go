@@ -28,10 +28,14 @@ import (
 //   - All are dead, and M is unconfirmed: reapConfirm, { M@ ; −M, +M{confirmed} at GraceEnd(now) }.
 //   - All are dead, and M is confirmed: reapDelete deletes the object. Only if that succeeds,
 //     reapResolve follows.
-//   - The object is absent: reapCheckDamage, then reapResolve. If a ref still names the object, the
-//     first records the damage (decision 0160), and the ref watches the key.
+//   - The object is absent: reapCheckDamage, then reapResolve. If a ref names live records in the
+//     object, the ref watches the key, and the first step records the damage (decision 0160). Before
+//     format 3 the duty then ends Broken instead, and M stays. M also stays if the object is back.
 //   - The footer does not decode: the same, if an entry with live records names the object. Otherwise
 //     all chunks count as dead.
+//
+// If reapCheckDamage finds the records intact or no longer live, it deletes any row about their damage.
+// For an intact object, that transaction also arms a reap-check.
 //
 // A metastore without space refuses reapConfirm. The duty then keeps the time in memory, waits for the
 // backups (reapReadRevision, reapAskFloorAgain, reapAwaitFloor) and for the grace (reapWaitGrace), and

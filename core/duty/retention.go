@@ -16,12 +16,16 @@ import (
 // The duty writes the watermark itself. A star that leads the stream reads it there.
 //
 // M is a marker of due/retention, armed by an age policy or by a trim (plan.ArmTrim). The queue's
-// other markers go to emptyCheck and wakeUp.
+// other markers go to emptyCheck and wakeUp. Both write only in their last transaction, so an earlier
+// crash leaves their marker. emptyCheck resolves its marker, renews it, or deletes the stream as a
+// client would, which leaves a tombstone that due/teardown watches. It writes the hint empty/{id} when it
+// asks the stream's leader, and otherwise deletes it.
 //
 //   - retentionReadStream, retentionReadWatermark only read. If the stream is deleted, or M is of a
 //     policy that has been replaced, retentionResolve follows.
-//   - retentionFindPoint reads refs to find the point: the first record that has not expired, or for a
-//     trim the start of the watermark's chunk. Inside a settled object that takes retentionReadFooter.
+//   - retentionFindPoint reads refs to find the point: the start of the first chunk with an unexpired
+//     record, or for a trim that of the watermark's span row or settled chunk. Inside a settled object
+//     that takes retentionReadFooter.
 //   - retentionRaiseWatermark, if the point is above the watermark: { stream@, trim@ ; +trim }. If the
 //     metastore is full, the point falls back to the watermark.
 //   - retentionRetireRefs drops the refs that lie wholly below the point, a few at a time:
@@ -34,6 +38,9 @@ import (
 //     has trimmed chunks (F23), or if M's policy was replaced, which may have left refs below the
 //     watermark.
 //
+// With DeleteOnEmpty, retentionRaiseWatermark also arms emptyCheck's marker if every ref has expired, and
+// retentionResolve does if every ref was trimmed.
+//
 // A crash before the last transaction leaves M, and the next run starts from the beginning.
 //
 //   - After retentionRaiseWatermark the expired records cannot be read, but their refs exist, and
@@ -41,8 +48,9 @@ import (
 //   - During or after retentionRetireRefs and retentionShedEntries, each settled object has its ref or
 //     a reap-check. Slots need neither: their batch marker watches them, and then the trim-check.
 //
-// M sleeps if the stream has no refs, and its policy is under plan.IdlePeriod (six hours). Then
-// retentionReadWriter reads the writer record, and retentionComeBack compares it too. M first waits
+// M sleeps if the stream has no refs, its policy is under plan.IdlePeriod (six hours), and
+// retentionReadWriter finds a writer record that ends at or below the watermark. retentionComeBack then
+// compares that record too. M first waits
 // until the last record has been expired for RequestLife. After that it is due at whole idle periods
 // from the stream's birth, so its key can be computed. An absorb after a pause longer than the policy
 // plus Skew arms a marker W with keys.WakeOf(id), due one policy later. For W, wakeUp sends

@@ -34,7 +34,9 @@ import (
 //
 //   - Open: some fences may exist. It searches for the cut again.
 //   - Cut: the cut is final, and some slots below it have refs. Batch markers, which are written
-//     before the refs, watch those slots. It absorbs from the checkpoint on.
+//     before the refs, watch those slots. It absorbs from the checkpoint on, which also writes writer
+//     records, and perhaps watermarks and markers of due/retention. A missing slot is listed in its
+//     batch marker, and stops the absorb at that batch.
 //   - Swept: every slot below the cut is absorbed. It repeats the deletes.
 //   - Settled: it only resolves M.
 type Settle struct {

@@ -31,14 +31,18 @@ import (
 //   - rewriteFindRipe, once in an era, reads the ripe markers that follow, up to MarkersPerEra.
 //   - rewriteMoveBatch rewrites each live stream that has refs to the batch (rewriteBatch,
 //     rewriteStream). For each window of refs it writes an intent, then the new object, commits
-//     { stream@, intent@, lease@, refs@ ; −refs, +catalog row }, and resolves the intent
-//     (protocol.Rewrite). The commit arms a reap-check for each settled object that was merged into
-//     the new one. Refs wholly below the watermark are just dropped, or they would outlive their
-//     slots. If a stream ends Again or Broken, the era ends without closing M.
+//     { stream@, intent@, lease@, first and last span row@, merged catalog rows@ ; −refs, +catalog row },
+//     and resolves the intent (protocol.Rewrite). The commit arms a reap-check for each settled object
+//     that was merged into the new one, and for an adopted object that begins with a dead chunk. An
+//     intent that an earlier try shares, or under which a write had no definite answer, is left to the
+//     orphan duty. Refs wholly below the watermark are just dropped, or they would outlive their slots.
+//     From format 3 on, a damaged source may leave a row of damage/records. If a stream ends Again or
+//     Broken, the era ends without closing M. An intent comes and goes with its schedule row. If the new
+//     object is damaged, the rewrite condemns the intent, as orphanCondemn does.
 //   - rewriteCloseMarker, if nothing is left:
 //     { M@, lease@ ; −M, −sched, +due/trimcheck at GraceEnd(now) }. Otherwise it sends
 //     { M@, lease@ ; +M, −/+ sched }. M is then ripe at the age cap if the linger left streams below
-//     SizeTrigger, and stays ripe if half of JobDeadline passed before its last plan.
+//     SizeTrigger. Otherwise it stays ripe if half of JobDeadline passed before its last plan.
 //   - rewriteExtendEra returns to rewriteReadCheckpoint with the next marker. Until half of
 //     JobDeadline it adds markers that have become ripe.
 //   - rewriteReleaseLease ends the era: { lease@ ; −lease }.
@@ -53,8 +57,9 @@ import (
 // The next era starts from the beginning.
 //
 //   - In rewriteMoveBatch before a commit, the refs still name the slots, and the intent watches the
-//     new object or its unfinished upload. The next era adopts the intent and a finished object. If no
-//     era commits that object, the orphan duty deletes it.
+//     new object or its unfinished upload. The next era adopts the intent and a finished object, if it
+//     derives the same key and the intent is not condemned. If no era commits that object, the orphan
+//     duty deletes it.
 //   - After a commit the catalog row watches the new object, and the orphan duty resolves an intent
 //     that is left. The next era moves only the refs that still name slots, if any, and closes M.
 //   - After rewriteCloseMarker has deleted M, the trim-check's marker watches the slots.
@@ -71,7 +76,7 @@ import (
 // An operator accepts the loss of slots: { M@ ; +M{accepted, ready=now}, −/+ sched }. The next era
 // checks them once more. If they are still absent, it splits each ref of a live stream that names one:
 // { stream@, lease@, ref@ ; +its parts }, with the lost ranges as catalog entries that say so. No row
-// marks records as lost without this acceptance.
+// marks records as lost without an operator's acceptance, here or in damage/records (AcceptDamage).
 type SettleRewrite struct {
 	task
 	step        rewriteStep

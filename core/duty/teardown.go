@@ -32,8 +32,9 @@ import (
 //     teardownPurge follows.
 //   - teardownCheckRound, teardownReadMarkers, teardownRipenMarkers make the batch markers that close
 //     the gate ripe, each by { marker@ ; +marker{ready=now}, −/+ sched }. On a chain that holds
-//     SpreadSlots slots, deletions share rounds instead: a walk ripens all markers or none
-//     (roundCheck).
+//     SpreadSlots slots, deletions share rounds instead (roundCheck): teardownCheckRound ripens the
+//     oldest marker, and only the walk that succeeds in that ripens the rest. Markers that are parked,
+//     or wait for missing or damaged slots, are not ripened, and keep the gate closed.
 //   - teardownComeBack ends the run if the gate is closed: { M@ ; −M, +M at now+GateRetry }. To wait
 //     for a round, M comes back once the deletion is as old as plan.BetweenRounds, or the age cap.
 //   - teardownFindRetention only reads: it searches for the marker of the stream's age policy.
@@ -42,12 +43,13 @@ import (
 //   - teardownPurge ends the first walk:
 //     { M@, stream@ ; −M, −trim, −producer, −writer, +M{final} at now+Quiesce }. It also deletes the
 //     marker of the age policy, if that sleeps or was found; any other goes at its date. The final
-//     walk deletes the tombstone instead of writing a marker.
+//     walk sends only { M@, stream@ ; −M, −trim, −producer, −writer, −stream }. Other markers of
+//     due/retention, empty/{id} and rows of damage/records are left to their own checks.
 //
 // A crash before the last transaction leaves M and the tombstone, and the next run starts from the
-// beginning. Batch markers that were ripened stay ripe. During or after teardownRetireRefs, each
-// settled object is watched by its ref or by a reap-check, and the slots by their chain's trim-check.
-// After the first teardownPurge the final marker watches the tombstone.
+// beginning. Batch markers that were ripened stay ripe, which may be only some of a round. During or after
+// teardownRetireRefs, each settled object is watched by its ref or by a reap-check, and the slots by their
+// chain's trim-check. After the first teardownPurge the final marker watches the tombstone.
 //
 // Stars never write the row producer/{id}, which is for a producer handle (TD10).
 type Teardown struct {

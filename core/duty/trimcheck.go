@@ -31,6 +31,8 @@ import (
 //   - trimDeleteSlots deletes one page of [trimmed, rewritten) from every store of the chain.
 //   - trimRaiseTrimmed follows if every delete has succeeded:
 //     { trim@ ; +trim{trimmed = end of page} }. These two steps repeat until trimmed = rewritten.
+//     While pages remain it also sets rewrittenAt=DeletionBegun, so that the next run waits for neither
+//     the grace nor the backups.
 //   - trimFindOwed reads the chain's first batch marker. The target is its first slot or the
 //     checkpoint, whichever is lower. The head is not compared: it was read before the markers, and
 //     the checkpoint never falls (decision 0007).
@@ -41,7 +43,8 @@ import (
 //     { M@, trim@ ; −M, +trim{rewritten=target, rewrittenAt=now}, +M at GraceEnd(now) }.
 //   - trimComeBack: { M@ ; −M, +M at rewrittenAt+ReadGrace }.
 //   - trimPassHeld, if that batch waits for missing or damaged slots. It deletes the rewritten slots
-//     beyond the batch by the same steps, with a second pair of cursors (trimAhead).
+//     beyond the batch by the same steps, with a second pair of cursors (trimAhead). Before format 3
+//     it only resolves M.
 //   - trimResolve otherwise: { M@ ; −M }. Any absorbed slots that remain are watched by the first
 //     batch marker, whose rewrite arms another trim-check.
 //
