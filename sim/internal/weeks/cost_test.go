@@ -10,7 +10,7 @@ import (
 // A 250th of 4,000 appends a second over 20,000 streams, whose cost the manual calculates
 // from a round of rewrites every 30 minutes.
 func TestBusySmallStreams(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	const streams, shares = 80, 250
 	o := run(t, Load{
 		Tick: 5 * second, For: 130 * minute, RecordBytes: 120, Streams: streams,

@@ -9,7 +9,7 @@ import (
 )
 
 func TestRunsThatAreDeletedBesideOtherStreams(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	const neighbours, hours = 20, 3
 	o := run(t, Load{
 		Tick: second, For: hours * hour, RecordBytes: 100, Streams: neighbours, SkipTicks: 59,
@@ -27,7 +27,7 @@ func TestRunsThatAreDeletedBesideOtherStreams(t *testing.T) {
 
 // Each run is rewritten before it is deleted, a week before its retention marker is due.
 func TestLongRunsThatAreDeleted(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	o := run(t, Load{
 		Tick: minute, For: 12 * hour, RecordBytes: 100, RunEvery: 2 * minute, RunRecords: 15, DeleteRuns: true,
 		Spec: serve.Spec{MaxAge: week}, PollEvery: minute, Shards: 1,
@@ -37,7 +37,7 @@ func TestLongRunsThatAreDeleted(t *testing.T) {
 
 // The quota causes a round of rewrites about as often as 2 GiB do with 100,000 devices.
 func TestDevices(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	o := run(t, Load{
 		Tick: minute, For: 2 * week, RecordBytes: 100, Streams: 2,
 		Spec: serve.Spec{MaxAge: week}, Quota: 64 << 10, PollEvery: 5 * minute, Shards: 1,
@@ -51,7 +51,7 @@ func TestDevices(t *testing.T) {
 
 // Each log reaches the size trigger about once an hour.
 func TestSlowLogs(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	o := run(t, Load{
 		Tick: 5 * minute, For: 2 * week, RecordBytes: 800_000, Streams: 2,
 		Spec: serve.Spec{MaxAge: week}, PollEvery: 10 * minute, Shards: 1,
@@ -65,7 +65,7 @@ func TestSlowLogs(t *testing.T) {
 
 // The same 10 MB an hour come in so many slots that they are rewritten long before the size trigger.
 func TestLogsOfSmallRecords(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	o := run(t, Load{
 		Tick: second, For: 6 * hour, RecordBytes: 2800, Streams: 2,
 		Spec: serve.Spec{MaxAge: week}, PollEvery: minute, Shards: 1,
@@ -76,7 +76,7 @@ func TestLogsOfSmallRecords(t *testing.T) {
 
 // Each log takes 1 MB a second, and a linger holds seven times what the fetch cache does.
 func TestBulkLogs(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	o := run(t, Load{
 		Tick: 200, For: 2 * hour, RecordBytes: 200_000, Streams: 16,
 		Spec: serve.Spec{MaxAge: hour}, Cache: 640 << 20, Shards: 1,
@@ -90,7 +90,7 @@ func TestBulkLogs(t *testing.T) {
 
 // With a long policy, only the size of a tail keeps a rewrite from copying it.
 func TestBulkLogsThatAreKeptForAWeek(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	o := run(t, Load{
 		Tick: 200, For: 30 * minute, RecordBytes: 200_000, Streams: 16,
 		Spec: serve.Spec{MaxAge: week}, Cache: 640 << 20, Shards: 1,
@@ -100,7 +100,7 @@ func TestBulkLogsThatAreKeptForAWeek(t *testing.T) {
 
 // A 250th of 100,000 devices, and of what they have. Each record takes a row, which no batch marker shows.
 func TestManyDevices(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	const quota = shipped.EtcdQuota / 250
 	o := run(t, Load{
 		Tick: minute, For: 2 * hour, RecordBytes: 100, Streams: 400,
@@ -120,7 +120,7 @@ func TestQuietStreamsAreRewrittenManyAtATime(t *testing.T) {
 
 // Most batches of a log of 250 KB a second have no crossing, and would wait for their age cap.
 func TestBulkSlotsGoWithinAboutAnHour(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	o := run(t, Load{Tick: 4 * second, For: 4 * hour, RecordBytes: 1_000_000, Streams: 1, Spec: serve.Spec{MaxAge: hour}, PollEvery: minute, Shards: 1})
 	o.rewritesAtMost(1.1)
 	o.atMost(66, "minutes of slots that are stored", int64(o.Objects[3]), int64(minute/(4*second)))

@@ -78,7 +78,7 @@ func (o outcome) isLevel() {
 }
 
 func TestRunsThatExpire(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	o := run(t, Load{
 		Tick: second, For: 4 * hour, RecordBytes: 100, RunEvery: 10 * second, RunRecords: 5,
 		Spec: serve.Spec{MaxAge: 2 * hour, DeleteOnEmpty: minute}, Quota: 1 << 20, PollEvery: 30 * second,
