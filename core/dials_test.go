@@ -14,7 +14,7 @@ import (
 // Spec SR27: Defaults: markers per era (1), member parallel (8), output cap (256 MiB), lingers (5
 // min), age caps (24 h standard and 1 h express; 5 min in `nova serve` without a bucket)
 // Spec SR28: The warm set (2 GiB a sub-era) and the member plan (2048 a pass) are fixed bounds
-// Spec SR5, TD15, SR16.
+// Spec SR5, TD15, SR16, RC3, SR2, SR18.
 func TestSpecDialsKeepTheirContracts(t *testing.T) {
 	d := core.SpecDials()
 	if err := d.Check(); err != nil {
@@ -141,8 +141,8 @@ func TestStale(t *testing.T) {
 // Deletion comes no earlier than the grace, and at most one bucket later; and the
 // killers of one object within a bucket collapse onto one marker.
 //
-// Spec RC3: Due times are rounded up to 30 seconds, so jobs that drop refs of one object together
-// share a marker
+// Spec RC3: Reap-checks' due times are rounded up to 30 seconds, so jobs that drop refs of one object
+// together share a marker
 func TestGraceEnd(t *testing.T) {
 	d := core.SpecDials()
 	for now := core.Ms(0); now < 3*d.ReapBucket; now += 997 {

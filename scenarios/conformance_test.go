@@ -258,7 +258,7 @@ func config(e embedded.Endpoint) s3store.Config {
 
 var names = [2]string{"alpha", "beta-1"}
 
-// Spec R15.
+// Spec R15, R57, SR21.
 func TestEmbeddedConforms(t *testing.T) {
 	tier.Long(t)
 	stack := embeddedtest.Start(t, names[:]...)

@@ -26,8 +26,6 @@ func formed(text []byte) []byte {
 
 // The files of regress are of the form of today, and nobody has edited one without
 // its checksum. With -rewrite they are made so.
-//
-// Spec I21.
 func TestRegressForm(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("regress", "*"+record.Ext))
 	if err != nil || len(files) == 0 {

@@ -147,8 +147,10 @@ func TestAgain(t *testing.T) {
 	late := faults.Plan{}
 	late.Rate[faults.Late] = 7
 	for want, c := range map[string]sim.Config{
-		"-effects 60":          {},
-		"-effects 60 -instant": {Instant: true},
+		"-effects 60":                                     {},
+		"-effects 60 -instant":                            {Instant: true},
+		"-effects 60 -restores":                           {Restores: true},
+		"-effects 60 -no-backups":                         {NoBackups: true},
 		`-plan "late=7 at=put-before-commit" -effects 60`: {At: at, Plan: &late},
 		`-plan "none" -effects 60 -instant`:               {Instant: true, Plan: &faults.Plan{}},
 	} {
@@ -157,7 +159,7 @@ func TestAgain(t *testing.T) {
 			t.Errorf("%s\nwant %s", got, want)
 		}
 	}
-	for _, name := range []string{"seed", "plan", "effects", "instant"} {
+	for _, name := range []string{"seed", "plan", "effects", "instant", "restores", "no-backups"} {
 		if flag.Lookup(name) == nil {
 			t.Errorf("TestSeed has no flag -%s", name)
 		}

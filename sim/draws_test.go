@@ -231,4 +231,11 @@ func TestOnlyFaultsThatChangeSomethingCount(t *testing.T) {
 	if s.Count.Faults[faults.MetaDown] != 1 || s.Count.Faults[faults.NoSpace] != 0 {
 		t.Errorf("struck: %v", s.Count.Faults)
 	}
+
+	s = New(Config{Tape: []uint32{}})
+	s.Choices = &tapeChoices{Sim: s}
+	s.applyFault(faults.LeaseLost, &Effect{Proc: &Proc{Sim: s}, Op: put, crashPoint: -1})
+	if s.Count.Faults[faults.LeaseLost] != 0 {
+		t.Error("a process without a session has lost its lease")
+	}
 }

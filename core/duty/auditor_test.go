@@ -175,6 +175,7 @@ func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 //
 // Spec ND5: No duty scans the settled objects on a schedule. Every six hours an auditor lists single
 // keys of the chains, to find late writes
+// Spec C14.
 func TestIdleAuditorsOnlyListChains(t *testing.T) {
 	tier.Computing(t)
 	l := rewriteWorld(t)

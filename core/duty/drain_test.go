@@ -370,9 +370,10 @@ func TestOneSettlementOfAChain(t *testing.T) {
 // TD15: teardown jobs are dispatched in groups of 16 streams, 8 walking abreast. The further
 // groups of a pass are larger.
 //
-// Spec TD15: A pass works on 8 of its first 16 deleted streams at a time, and on 256 of the others
+// Spec TD15: A pass works on 8 of its first 16 to 31 deleted streams at a time, and on 256 of the
+// others
 func TestTeardownGroups(t *testing.T) {
-	for streams, want := range map[int]int{15: 8, 400: 256} {
+	for streams, want := range map[int]int{15: 8, 24: 8, 25: 9, 400: 256} {
 		l := newLab(t)
 		for i := range streams {
 			l.armMarker(keys.Teardown, i+1, l.Now-1)

@@ -116,6 +116,7 @@ func TestFormat1GetsNoLateRows(t *testing.T) {
 	}
 }
 
+// Spec C14.
 func TestADeadObjectAtAWatchedKeyGetsItsIntentBack(t *testing.T) {
 	l := newLab(t)
 	l.Dials.LateRows = 1

@@ -271,6 +271,7 @@ func TestReapRefusedDeletes(t *testing.T) {
 //
 // Spec C36: The NOSPACE alarm is up, and the auditor restarts (it can get no lease). Space is
 // still freed.
+// Spec R48, RC4.
 func TestReapWithoutSpace(t *testing.T) {
 	full := func(op *core.Op) (core.Outcome, bool) {
 		for i := range op.Txn {
@@ -313,6 +314,19 @@ func TestReapWithoutSpace(t *testing.T) {
 	reapPass(l).RunUntilWait()
 	if len(l.Keys("due/reap/")) != 1 {
 		t.Error("the marker is gone, and no GC marker stands")
+	}
+
+	l, e, obj = worldWithReapCheck(t, false) // the second probe finds a ref
+	l.Unchecked, l.deny = true, full         // No duty brings a ref back.
+	p = reapPass(l)
+	p.RunUntilWait()
+	l.catalog(1, e)
+	for !p.Done {
+		l.endFirstWait(p)
+		p.RunUntilWait()
+	}
+	if !l.HasObject(obj) {
+		t.Error("deleted without a second probe")
 	}
 }
 

@@ -116,7 +116,6 @@ func TestRetentionOfDecades(t *testing.T) {
 // Spec RT2: Every pass arms the next marker, even if the stream is now empty
 // Spec C28: A stream with no appends for three times its age policy: its data is trimmed and its
 // objects go.
-// Spec RT10.
 func TestRetentionToTheEnd(t *testing.T) {
 	l := retentionWorld(t)
 	l.armRetention(1)
@@ -294,7 +293,7 @@ func TestGCLife(t *testing.T) {
 
 // Spec GC10: Converges: the revision key derives from what does not change until the commit; the
 // marker is the watcher for the whole pass
-// Spec GC8, R28, R73.
+// Spec GC8, R28.
 // Spec R31: Until a rewrite commits, each retry computes the same revision
 func TestGCCrashSweep(t *testing.T) {
 	l, source := gcWorld(t)

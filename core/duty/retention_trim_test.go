@@ -38,3 +38,34 @@ func TestRetentionTrimsOnlyRecordsWithRefs(t *testing.T) {
 		t.Errorf("the watermark is %d: five records have expired, and two of them have a ref", got)
 	}
 }
+
+// Spec RT4, RT10.
+func TestARefToSlotsExpiresInPart(t *testing.T) {
+	l := newLab(t)
+	l.create(1, testAge)
+	l.mintChain("s", 1, core.Standard)
+	for range 3 {
+		l.addBatch("s", 1, false, []append1{{1, 1}})
+		l.Now += 10
+	}
+	var joined format.Ref
+	var writes []core.Write
+	for i, key := range l.Keys("ref/") {
+		row, err := format.DecodeRef(l.Row(key).Val)
+		if err != nil {
+			t.Fatal(err)
+		}
+		row.First, row.Spans = 0, append(joined.Spans, row.Spans...)
+		if joined = row; i < 2 {
+			writes = append(writes, core.Del(key))
+		}
+	}
+	l.Edit(append(writes, core.Put(keys.Ref(1, 2), joined.Encode()))...)
+	l.Now = joined.Spans[0].Chunk.Newest + testAge
+	l.armRetention(1)
+	l.retention().RunUntilWait()
+	want := keys.DueRetention(keys.ShardOfStream(1, l.Dials.Shards), l.Now+20, 1)
+	if l.mark(1) != 1 || !l.HasRow(want) {
+		t.Errorf("watermark %d and markers %v, want 1 and %s", l.mark(1), l.Keys("due/retention"), want)
+	}
+}

@@ -11,15 +11,18 @@ import (
 
 // What an era stages: each slot that is read, once.
 //
-// Spec SR15: The small chunks that the streams need are prefetched while the copying runs
+// Spec SR15: The small chunks that the streams need are prefetched while the copying runs, unless an
+// output has only small chunks, of 32 slots or more
 // Spec SR28.
 func TestSettleRewriteWarms(t *testing.T) {
 	l := rewriteWorld(t)
 	l.ripe(core.Express)
 	staged := map[string]int{}
+	var total int64
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
 		if op.Kind == core.KStage {
 			staged[op.Key]++
+			total += op.Len
 		}
 		return 0, false
 	}
@@ -38,14 +41,21 @@ func TestSettleRewriteWarms(t *testing.T) {
 	}
 	l = rewriteWorld(t)
 	l.ripe(core.Express)
-	l.Dials.WarmSet = 10
-	l.deny = func(op *core.Op) (core.Outcome, bool) {
-		if op.Kind == core.KStage {
-			t.Errorf("staged over the bound")
-		}
-		return 0, false
-	}
+	l.Dials.WarmSet = total - 1
+	sent := l.recordOps()
 	l.settleRewrite().RunUntilWait()
+	if ops := sent(core.KStage, ""); len(ops) != 4 {
+		t.Errorf("with room for four of five slots it staged %v", ops)
+	}
+
+	l = rewriteWorld(t)
+	l.ripe(core.Express)
+	l.Dials.ManySlots, l.Dials.SizeTrigger = 2, 8<<20 // Each stream has small chunks in two slots or more.
+	sent = l.recordOps()
+	l.settleRewrite().RunUntilWait()
+	if ops := sent(core.KStage, ""); len(ops) != 0 {
+		t.Errorf("outputs of many slots staged %v", ops)
+	}
 }
 
 // All streams are copied whole for the first batch, so the other two have empty plans.

@@ -345,6 +345,14 @@ func TestAnEraTakesSoManyMarkers(t *testing.T) {
 			t.Errorf("an era of %d leaves %v of %v", most, left, markers)
 		}
 	}
+
+	l := rewriteWorld(t)
+	l.Dials.MarkersPerEra = 3
+	l.Now += l.Dials.AgeCap[core.Express] - 2000 // Only the first is ripe.
+	l.settleRewrite().RunUntilWait()
+	if left := l.Keys("due/denorm"); len(left) != 2 {
+		t.Errorf("of two markers that are not due, %v are left", left)
+	}
 }
 
 // Markers that ripen while the job runs are taken along; those that were ripe

@@ -6,6 +6,7 @@ import (
 	"nova/core"
 )
 
+// Spec TD6.
 func TestADeletionAwaitsARoundNoLongerThanTheAgeCap(t *testing.T) {
 	const minute, deleted = 60_000, 1_000_000
 	for ageCap, want := range map[core.Ms]core.Ms{minute: 5 * minute, 10 * minute: 10 * minute, 24 * 60 * minute: 30 * minute} {

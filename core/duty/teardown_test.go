@@ -79,7 +79,8 @@ func (l *lab) rowsOfStream(id uint64) (left []string) {
 // Spec TD4: A gated walk makes the batch markers for which it waits due at once; on a busy chain,
 // several deletions do so together
 // Spec TD5: Each gated walk is counted
-// Spec TD6: A gated walk drops no ref and arms no reap-check; it tries again in 5 minutes
+// Spec TD6: A gated walk drops no ref and arms no reap-check; it tries again in 5 minutes, or in up to
+// 30 on a busy chain
 // Spec TD7: A walk that is not gated drops all refs of the stream
 // Spec TD9: A ref to slots is dropped without a new marker, since the trim-check deletes slots
 // Spec TD10: It purges the trim watermark, the producer handle and the last-writer record
@@ -355,5 +356,28 @@ func TestTwoFinalMarkersAreBothResolved(t *testing.T) {
 	l.drainTeardown(math.MaxInt64)
 	if left := append(l.rowsOfStream(1), l.Keys("park/")...); len(left) != 0 {
 		t.Errorf("left: %v", left)
+	}
+}
+
+// The walks await a round, begin it, and await its rewrite.
+//
+// Spec TD3, TD4, TD6.
+func TestABusyChainGatesATeardown(t *testing.T) {
+	l, markers := teardownWorld(t)
+	l.Dials.SpreadSlots, l.Dials.StagedBytes = 1, 0
+	l.resolve(markers[0])
+	l.resolve(markers[2])
+	l.remove(1)
+	refs := len(l.Keys("ref/"))
+	for walk, minutes := range []core.Ms{30, 5, 5} {
+		l.startProcess(startPass(keys.Teardown, runTeardown)).RunUntilWait()
+		if Unripe(l.Now, l.Row(markers[1])) != (walk == 0) {
+			t.Fatalf("walk %d: the round must begin with walk 1", walk)
+		}
+		l.Now += minutes * 60_000
+		next := keys.DueTeardown(keys.ShardOfStream(1, l.Dials.Shards), l.Now, 1, false)
+		if !l.HasRow(next) || len(l.Keys("ref/")) != refs || len(l.Keys("due/reap/")) != 0 {
+			t.Fatalf("walk %d leaves %v and %v", walk, l.Keys("due/"), l.Keys("ref/"))
+		}
 	}
 }

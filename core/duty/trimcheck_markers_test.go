@@ -58,6 +58,15 @@ func TestSlotsBeyondAMissingOneAreDeleted(t *testing.T) {
 	l.loseSlot(core.Standard, 0)
 	l.ripe(core.Standard)
 	l.settleRewrite().RunUntilWait()
+	l.deny = func(op *core.Op) (core.Outcome, bool) { return core.Unknown, op.Kind == core.KDelete }
+	for range 3 {
+		l.Now = l.Dials.GraceEnd(l.Now)
+		l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).RunUntilWait()
+	}
+	if ahead := l.trim("s", 1).Ahead; ahead.Trimmed != 2 || ahead.Rewritten != 3 {
+		t.Errorf("while deletes fail, the cursors ahead are %+v", ahead)
+	}
+	l.deny = nil
 	for range 3 {
 		l.Now = l.Dials.GraceEnd(l.Now)
 		l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).RunUntilWait()

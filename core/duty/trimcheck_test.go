@@ -88,7 +88,8 @@ func (l *lab) drainTrim(until core.Ms) {
 // Spec TC8: Rewritten slots are deleted in all buckets of the chain, and only then does the trimmed
 // cursor pass them
 // Spec TC9: The marker is resolved last
-// Spec TC10: nova.auditor.slots.trimmed counts deleted slots across the set
+// Spec TC10: `nova.auditor.slots.trimmed` counts the slots that the trimmed cursor passes, in all
+// buckets of the chain
 func TestTrimCheckLife(t *testing.T) {
 	l, a, b := trimWorld(t)
 	l.deny = func(op *core.Op) (core.Outcome, bool) {
@@ -103,7 +104,16 @@ func TestTrimCheckLife(t *testing.T) {
 		t.Fatalf("with B owed: %+v, %d slots", c, l.slots())
 	}
 	l.complete(b)
-	l.drainTrim(1 << 60)
+	counted := 0
+	for range 2 {
+		l.Now = l.Dials.GraceEnd(l.Now)
+		p := l.startProcess(startPass(keys.TrimCheck, runTrimCheck))
+		p.RunUntilWait()
+		counted += int(p.Notes[core.NoteSlotsTrimmed])
+	}
+	if counted != 4 {
+		t.Errorf("two slots in two stores count as %d", counted)
+	}
 	if c := l.trim("s", 1); c.Trimmed != 4 || c.Rewritten != 4 || l.slots() != 0 {
 		t.Fatalf("with nothing owed: %+v, %d slots", c, l.slots())
 	}
@@ -177,7 +187,7 @@ func TestTrimCheckOfABusyChain(t *testing.T) {
 //
 // Spec G13: Parking hides a flag: a parked denorm marker's due row stays, only its schedule row
 // goes
-// Spec TC6.
+// Spec TC6, R54.
 func TestTrimCheckSeesParkedMarkers(t *testing.T) {
 	l, a, b := trimWorld(t)
 	l.complete(b)
@@ -301,6 +311,8 @@ func TestTwoTrimChecksOfOneChain(t *testing.T) {
 }
 
 // A clock that is ahead takes the grace for over, and is right again before the next delete (F11).
+//
+// Spec F11.
 func TestTrimCheckStopsWhenTheClockGoesBack(t *testing.T) {
 	l, a, b := trimWorld(t)
 	l.complete(a)

@@ -105,6 +105,9 @@ func copied(a Assembly) (n int64) {
 func TestAssembleSizes(t *testing.T) {
 	tier.Long(t)
 	d := core.SpecDials()
+	if d.PartMin != 5*mib || d.PartCount != 10_000 || partLimit != 5*gib {
+		t.Fatalf("%d parts of %d to %d bytes are not the limits of S3", d.PartCount, d.PartMin, partLimit)
+	}
 	for _, n := range []int64{0, 1, 5*mib - 1, 5 * mib, 5*gib + 1, 100 * gib} {
 		for _, copyable := range []bool{false, true} {
 			exact := []Stretch{rng("a", 0, n, copyable)} // The others have a footer too.

@@ -41,7 +41,7 @@ func (r *rig) setEntry(change func(e *format.Entry)) {
 // Spec R38: It finds the ref of each chunk (one lookup serves all chunks that the ref covers)
 // Spec R39: Chunks of deleted streams are dead without a read of their refs
 // Spec R44: A probe reports an object that is already deleted as gone
-// Spec R2, R41, R42, R43, R45, RC11.
+// Spec R2, R41, R42, R43, R45, RC11, C6.
 func TestProbe(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(r *rig, o keys.Settled)
@@ -150,7 +150,7 @@ func TestProbeOfAnEmptiedEntryNeedsNoFooter(t *testing.T) {
 //
 // Spec C4: The metastore answers page 3 of 5 with an error while references are being counted.
 // Nothing is deleted on the strength of what was read.
-// Spec C5, G10.
+// Spec C5, G10, R65.
 func TestProbeAnswers(t *testing.T) {
 	for _, byTail := range []bool{false, true} {
 		for o := core.Absent; int(o) < core.Outcomes; o++ {

@@ -245,7 +245,6 @@ func TestRewriteRefuses(t *testing.T) {
 // Spec C8: A source chunk's GET fails for good in the middle of a rewrite. Nothing is committed;
 // and a second, independent check (ranges, counts, bytes, checksums of inputs equal those of
 // outputs) would have stopped it too.
-// Spec R5.
 func TestRewriteSources(t *testing.T) {
 	slot := func(n uint64) string { return keys.Slot("star", 4, n) }
 	for name, c := range map[string]struct {
@@ -284,8 +283,18 @@ func TestRewriteSources(t *testing.T) {
 				v = m.Step(t, e, &o, core.Version{})
 				return v != core.Working
 			})
+			footerReads := 0
 			for !a.Over() {
+				if a.Pending[0].Op.Kind == core.KReadRange && len(r.Keys("due/orphan/")) == 0 {
+					footerReads++
+				}
 				a.Answer(0)
+			}
+			if footerReads < len(o.Sources) {
+				t.Errorf("%d reads of the %d sources precede the intent", footerReads, len(o.Sources))
+			}
+			if intents := r.Keys("due/orphan/"); c.fault != SourceDamaged && len(intents) != 0 {
+				t.Errorf("the intents %v are left", intents)
 			}
 			// Without a footer the chunks are tried by their spans, and the store does not say which failed.
 			if v != c.want || m.Fault != c.fault || m.Fault == SourceGone && m.Source != 1 {

@@ -757,7 +757,8 @@ func TestTheAbsorbNeverTrims(t *testing.T) {
 // ST1: a mint arms its chain's settle marker, and announces the star's unsettled
 // epochs anew with an immediate ready time.
 //
-// Spec ST1.
+// Spec ST1: Whenever a star begins a chain, each of its last 32 unsettled chains gets a settle marker
+// that is due at once
 func TestMintAnnouncesOlderEpochs(t *testing.T) {
 	w := newWorld(t, 2, "a")
 	w.Dials.ScanPage = core.SpecDials().ScanPage
@@ -784,5 +785,16 @@ func TestMintAnnouncesOlderEpochs(t *testing.T) {
 		p.Crash()
 		w.expire(process)
 		w.Now += 1000
+	}
+}
+
+// Spec ST1.
+func TestAMintSkipsOnlySettledChains(t *testing.T) {
+	var rows []core.Row
+	for i, state := range []format.ChainState{format.ChainOpen, format.ChainSettled, format.ChainCut, format.ChainSwept} {
+		rows = append(rows, core.Row{Version: core.Version{Key: keys.ChainHead("s1", uint64(i+1))}, Val: format.ChainHead{State: state}.Encode()})
+	}
+	if got := unsettled(rows); !slices.Equal(got, []uint64{1, 3, 4}) {
+		t.Errorf("the epochs %v are announced", got)
 	}
 }

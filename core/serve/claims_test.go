@@ -157,6 +157,7 @@ func TestATakeOverReadsEachSlotOnce(t *testing.T) {
 	c.verify()
 }
 
+// Spec G6.
 func TestCreateMany(t *testing.T) {
 	for _, how := range []machinetest.Fault{machinetest.NoFault, machinetest.ReplyLost, machinetest.Dropped} {
 		w := newWorld(t, 1)
@@ -181,6 +182,9 @@ func TestCreateMany(t *testing.T) {
 		failed := slices.ContainsFunc(got[2:], func(c Created) bool { return c.Verdict != core.Done || c.Reason != None })
 		if failed || got[0].Reason != NameTaken || got[0].ID != taken || got[1].Reason != BadName || len(w.Keys("stream/")) != MaxCreates-1 || how != machinetest.Dropped && txns != 1 {
 			t.Errorf("fate %d: %+v in %d transactions", how, got, txns)
+		}
+		if id := w.createLed(1)[0]; id <= got[len(got)-1].ID {
+			t.Errorf("fate %d: the next stream gets id %d after %+v", how, id, got)
 		}
 	}
 }

@@ -86,6 +86,7 @@ func shelf(t *testing.T) (w *world, id uint64, all string, mid, end uint64, obj 
 	return w, id, all, mid, end, obj
 }
 
+// Spec R51.
 func TestReadBack(t *testing.T) {
 	w, id, all, mid, end, _ := shelf(t)
 	p, v := planned(w, id, 0, 1<<40)

@@ -8,8 +8,6 @@ import (
 
 // The life of a star: create, open, append, absorb, close, settle.
 //
-// Spec ST1: Whenever a star begins a chain, each of its last 32 unsettled chains gets a settle marker
-// that is due at once
 // Spec ST2: It is armed at a star's close
 // Spec OR3: A slot has no intent, because storing it commits it
 func TestLife(t *testing.T) {

@@ -146,6 +146,8 @@ func TestMoreIsSubmittedAgainThanThePipelineHolds(t *testing.T) {
 }
 
 // Once a chunk of a session is refused, those after it are not taken, though they would fit.
+//
+// Spec W3.
 func TestASessionStopsAtARefusal(t *testing.T) {
 	w, c, p, x := ledStream(t, 1)
 	y := w.create("y")
@@ -169,6 +171,8 @@ func TestASessionStopsAtARefusal(t *testing.T) {
 
 // A session may have more than one request on its way. What follows a refused chunk is refused,
 // though the star may have taken an earlier one, and though its number would fit by now.
+//
+// Spec W3.
 func TestWhatFollowsARefusalIsRefused(t *testing.T) {
 	_, c, p, x := ledStream(t, 1)
 	send := func(session uint64, follows bool, condition Terms) uint64 {

@@ -210,6 +210,8 @@ func writeTree(t *testing.T, dir string, files map[string]string) {
 
 // Every fate, on a toy, and started in a folder below the root: from there a
 // relative path in the overlay would build the program without the bug.
+//
+// Spec I17.
 func TestMutants(t *testing.T) {
 	tier.Computing(t)
 	dir := t.TempDir()

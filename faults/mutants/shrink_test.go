@@ -26,6 +26,8 @@ var soon = []string{"gap03-the-answer-dates-the-right", "reap-deletes-unconfirme
 
 // What kills a planted bug is written, shrinks to few events, and breaks the same law
 // when it is replayed from its file.
+//
+// Spec I9.
 func TestPlantedShrink(t *testing.T) {
 	tier.Mutants(t)
 	if testing.Short() {

@@ -17,6 +17,8 @@ import (
 
 // Keys are deleted through up to three caches. Each goes through its owner unless that fails, only a failure of
 // the store itself fails it, and no answer is another key's.
+//
+// Spec R79.
 func TestSeedsOfATier(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		deletedBy := map[string][]string{}

@@ -21,6 +21,8 @@ import (
 
 // Administrators change a bucket under a running cluster. Within the hour its reports have all that the next start
 // refuses, and nothing that it accepts but for a rule that the flag allows. Versioning is a note, and stops nothing.
+//
+// Spec B7.
 func TestSeedsOfBucketSettings(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &settingsSeed{clusterSeed: newClusterSeed(c, "a/x", "ab/ab")}

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,4 +24,25 @@ func TestOnlyABatchOfDeletesWithRoomWaits(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Spec RC8.
+func TestALaterDeleteDoesNotDelayItsBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, began := newFixture(t, nil), time.Now()
+		var machines sync.WaitGroup
+		for key, after := range map[string]time.Duration{"first": 0, "second": 3 * time.Millisecond} {
+			machines.Go(func() {
+				time.Sleep(after)
+				m := newFan(1, func(int) core.Op { return core.Delete(core.Obj{Store: "a", Key: key}) })
+				if err := f.Run(t.Context(), m); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		machines.Wait()
+		if took := time.Since(began); took != 5*time.Millisecond || len(f.a.deletes) != 1 {
+			t.Errorf("the deletes took %v and %d requests, want 5ms and one", took, len(f.a.deletes))
+		}
+	})
 }

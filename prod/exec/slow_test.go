@@ -181,6 +181,7 @@ func testAWaitOutlivesNoClock(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+	start := time.Now()
 	until := f.options.Now() + 300
 	once.Store(true)
 	got := make(chan core.Reply, 1)
@@ -190,5 +191,8 @@ func testAWaitOutlivesNoClock(t *testing.T) {
 	ahead.Store(0)
 	if r := <-got; r.Outcome != core.OK {
 		t.Errorf("the wait ended %s", r.Outcome)
+	}
+	if took := time.Since(start); took != 300*time.Millisecond {
+		t.Errorf("the wait took %v", took)
 	}
 }

@@ -210,6 +210,7 @@ func (u *undecidedAppender) Add(ctx context.Context, in *s2.AppendInput) (front.
 	return func(context.Context) (s2.AppendAck, error) { return s2.AppendAck{}, fmt.Errorf("the store is away") }, nil
 }
 
+// Spec W6.
 func TestLinesThatFailHalfWay(t *testing.T) {
 	t.Parallel()
 	s := serve(t, front.Config{})

@@ -125,6 +125,7 @@ func TestGoogleGetsNoWholeRequestThatIsLateOrShort(t *testing.T) {
 	}
 }
 
+// Spec A2.
 func TestAzureSignsOneBlobUntilNotAfter(t *testing.T) {
 	until := soon()
 	s := cloudStore(t, "az", s3store.Config{}, func(_ http.ResponseWriter, r *http.Request) {

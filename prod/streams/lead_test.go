@@ -79,6 +79,7 @@ func testAForwardedRequestEndsWithItsStar(t *testing.T) {
 	})
 }
 
+// Spec C44.
 func TestCachedStreamsFollowChangesMadeElsewhere(t *testing.T) {
 	synctest.Test(t, testCachedStreamsFollowChangesMadeElsewhere)
 }

@@ -12,6 +12,8 @@ import (
 var atX = front.Address{Basin: basinName, Stream: "x"}
 
 // Star a has opened a stream for an append by what it knew, and the stream was deleted through b.
+//
+// Spec C19.
 func TestAnAppendToAReplacedStreamIsRetried(t *testing.T) {
 	synctest.Test(t, testAnAppendToAReplacedStreamIsRetried)
 }

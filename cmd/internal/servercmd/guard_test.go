@@ -32,8 +32,8 @@ func (s *deletable) CreateStream(context.Context, string, s2.CreateStream, strin
 // A browser on the operator's machine reaches every server on loopback. Clients that are
 // no browsers go on as before.
 //
-// Spec A1: By default no page of another site reaches a server of Nova's: not across origins, and not
-// under a name of its own that leads to loopback (DNS rebinding)
+// Spec A1: By default a server refuses changes from a page of another origin. On loopback it also
+// refuses every request under another site's name (DNS rebinding)
 func TestNoPageOfAnotherSiteReachesAServer(t *testing.T) {
 	w := newWeb(slog.New(slog.DiscardHandler))
 	defer func() { _ = w.Run() }()

@@ -105,6 +105,8 @@ func TestFlagsThatDoNotApply(t *testing.T) {
 }
 
 // What a broken seed is said to be repeated with repeats it to the byte.
+//
+// Spec I21.
 func TestAgainIsTheSame(t *testing.T) {
 	tier.Long(t)
 	for _, flags := range []string{
@@ -141,6 +143,12 @@ func TestAgainIsTheSame(t *testing.T) {
 	r := &sim.Report{Plan: plan, Breach: &law.Breach{}}
 	if _, err := (&simRun{}).reportViolation(&out, cfg, r); err != nil || !strings.Contains(out.String(), " nova sim replay 4 --plan none --effects 200 --no-guard --instant\n") {
 		t.Errorf("%v\n%s", err, out.String())
+	}
+
+	for want, c := range map[string]sim.Config{"0 --restores": {Restores: true}, "0 --no-backups": {NoBackups: true}} {
+		if got := seedArguments(&c, nil); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
 

@@ -97,6 +97,7 @@ func withKey(t *testing.T) provider.Cloud {
 	return c
 }
 
+// Spec B8.
 func TestSettings(t *testing.T) {
 	for header, want := range map[[2]string]string{
 		{"X-Ms-Is-Hns-Enabled", "false"}:        "",
@@ -161,6 +162,7 @@ func TestBlobNamesKeepKeysAndTheirOrder(t *testing.T) {
 	})
 }
 
+// Spec A2.
 func TestARefusedSignatureIsExplainedAndNotQuoted(t *testing.T) {
 	for detail, want := range map[string]string{
 		"Signature not valid in the specified time frame: Expiry [then] - Current [now]": "Current [now]. Refused.",

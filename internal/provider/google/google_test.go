@@ -81,6 +81,7 @@ func TestAKeyOfASovereignCloudSignsItsOwnToken(t *testing.T) {
 	}
 }
 
+// Spec B8.
 func TestSettings(t *testing.T) {
 	rule := func(condition string) string {
 		return `"lifecycle": {"rule": [{"action": {"type": "Delete"}, "condition": {` + condition + `}}]}`

@@ -20,6 +20,8 @@ import (
 
 // Readers share little memory and a small cache, while requests fail, replicas are damaged and clients stall or
 // leave. Each gets the stream's records in order, up to the first that no replica has.
+//
+// Spec R50.
 func TestSeedsOfReads(t *testing.T) {
 	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
