@@ -122,3 +122,15 @@ func TestOnlyLastingThrottlingSlowsAnIdleBudgetDown(t *testing.T) {
 		}
 	})
 }
+
+func TestABodyThatTheStoreRefusesIsNotKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, func(*Options) {})
+		bodies := f.a.addSlots(0, 1, 900)
+		f.b.before = func(core.Op) (core.Outcome, error) { return core.Refused, errors.New("403: access denied") }
+		f.do(t, core.Create(core.Obj{Store: "b", Key: "o"}, bodies[0], soonEnough()), core.Refused)
+		for range f.lateBodies.Range {
+			t.Error("its bytes stay in memory")
+		}
+	})
+}

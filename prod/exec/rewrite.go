@@ -21,6 +21,7 @@ type preparedBody struct {
 	buffered bool         // it is read completely before it is sent
 	bytes    net.Buffers  // once it has been
 	sentAt   time.Time
+	expiry   *time.Timer // forgets it, if it is not sent again
 }
 
 // bodyID identifies a body, whose pieces never change.
@@ -41,11 +42,14 @@ func (d *Driver) sendRewrite(ctx context.Context, s *boundedStore, op *core.Op) 
 	body, resumed := earlier.(*preparedBody)
 	if !resumed {
 		body = d.prepare(ctx, op)
+	} else {
+		body.expiry.Stop()
 	}
 	defer func() {
-		if reply.Outcome == core.Refused && reply.Val == "" {
+		isLate := d.options.Now() >= op.Until-1000 // Stores read the time to the second. No other refused body comes again.
+		if reply.Outcome == core.Refused && reply.Val == "" && isLate {
+			body.expiry = time.AfterFunc(d.serviceTime(), func() { d.lateBodies.CompareAndDelete(id, body) })
 			d.lateBodies.Store(id, body)
-			time.AfterFunc(d.serviceTime(), func() { d.lateBodies.CompareAndDelete(id, body) })
 		}
 	}()
 	if body.buffered && core.BodySize(op.Body) > 2*d.options.Buffer { // Without multipart uploads, it is a whole object.
