@@ -64,6 +64,10 @@ type Config struct {
 	Where url.Values
 	// Spell writes the commands that messages advise; may be nil.
 	Spell remedy.Speller
+	// OpenWithin bounds Open, except for the check of a copy to which the cluster moves; 0: only its context does.
+	OpenWithin time.Duration
+
+	timeout timeout // of the running Open or Init
 }
 
 // Bucket returns the S3 bucket of a store.
@@ -145,7 +149,7 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cl.open(ctx, &c); err != nil {
+	if err := c.timeout.run(ctx, c.OpenWithin, func(ctx context.Context) error { return cl.open(ctx, &c) }); err != nil {
 		cl.Close()
 		return nil, fmt.Errorf("open the cluster: %w", err)
 	}

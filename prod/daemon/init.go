@@ -66,16 +66,13 @@ type InitOptions struct {
 // not the bucket that it was.
 func Init(ctx context.Context, c Config, o InitOptions) (format.Membership, error) {
 	i := initialization{Config: c, InitOptions: o, whole: ctx}
-	within := ctx
-	if o.Within > 0 {
-		var cancel context.CancelFunc
-		within, cancel = context.WithTimeout(ctx, o.Within)
-		defer cancel()
-	}
-	m, err := i.run(within)
-	if err == nil {
-		err = i.backUp(ctx, within, m)
-	}
+	var m format.Membership
+	err := i.timeout.run(ctx, o.Within, func(within context.Context) (err error) {
+		if m, err = i.run(within); err != nil {
+			return err
+		}
+		return i.backUp(ctx, within, m)
+	})
 	if err != nil {
 		return m, fmt.Errorf("make the cluster: %w", err)
 	}

@@ -18,14 +18,15 @@ import (
 type move struct {
 	store core.Store // that may be a copy; "": none is checked
 	// probes says that a copy is probed even by Init, since the cluster cannot return to its source.
-	probes bool
-	copy   atomic.Pointer[s3store.Store] // once it has passed the check
+	probes  bool
+	timeout timeout
+	copy    atomic.Pointer[s3store.Store] // once it has passed the check
 }
 
 // expect has the bucket of a cluster checked, if it has only one. No other cluster has copies.
 func (m *move) expect(cluster format.Membership, from *Config) {
 	if live := slices.DeleteFunc(slices.Clone(cluster.Stores), cluster.IsRetired); len(live) == 1 && keepsBackups(cluster) {
-		m.store, m.probes = live[0], !from.Unprobed
+		m.store, m.probes, m.timeout = live[0], !from.Unprobed, from.timeout
 	}
 }
 
@@ -34,6 +35,7 @@ func (c *Cluster) checkMove(ctx context.Context, s *s3store.Store) (needsProbe b
 	if s.Name() != c.move.store {
 		return false, nil
 	}
+	defer c.move.timeout.suspend()() // A copy is listed whole. Each request has its own deadline.
 	isCopy, err := mirror.CheckStart(ctx, s, c.readProgress, c.Log)
 	if isCopy {
 		c.move.copy.Store(s)

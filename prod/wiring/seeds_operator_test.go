@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -61,8 +62,9 @@ type operatorSeed struct {
 
 	former, home, target objects
 	moves                int
-	copied, current      bool // a run has written to the target; and has finished since the last server ended
-	undecided            bool // a run was interrupted since then, perhaps after its last write
+	large                atomic.Bool // the listing of the settled objects takes longer than a start may
+	copied, current      bool        // a run has written to the target; and has finished since the last server ended
+	undecided            bool        // a run was interrupted since then, perhaps after its last write
 
 	star            *daemon.Star // nil: no server runs
 	end             func(killed bool)
@@ -111,6 +113,9 @@ func (s *operatorSeed) config(bucket objects, isDead func() bool) daemon.Config 
 	call := func(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
 		if isDead() {
 			return core.Reply{}, steptest.ErrFault
+		}
+		if s.large.Load() && strings.HasSuffix(name, "/data/") {
+			time.Sleep(openWithin + time.Second)
 		}
 		return steptest.Call(ctx, s.Case, name, effect)
 	}
@@ -252,6 +257,15 @@ func (s *operatorSeed) copyWith(mishap string) {
 func (s *operatorSeed) move() {
 	s.stop()
 	s.copyWith("undisturbed")
+	if steptest.Pick(s.Case, "a process of a large fleet starts first", false, true) {
+		config := s.config(s.target, never)
+		config.OpenWithin = openWithin
+		s.large.Store(true)
+		on, err := daemon.Open(s.Context(), config)
+		s.large.Store(false)
+		s.must(err)
+		on.Close()
+	}
 	s.startOnCopy()
 }
 

@@ -125,9 +125,9 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 	if d, err := a.prepareInTurn(ctx); err != nil {
 		return d, false, err
 	}
-	within, cancel := context.WithTimeout(ctx, openWithin)
-	on, err := daemon.Open(within, c.Config)
-	if cancel(); err != nil {
+	c.OpenWithin = openWithin
+	on, err := daemon.Open(ctx, c.Config)
+	if err != nil {
 		return s.fail(s.unlessRepeated(a.classify(ctx, err), err)), false, err
 	}
 	defer on.Close()
