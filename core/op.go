@@ -203,9 +203,7 @@ func Stage(o Obj, n int64) Op { return Op{Kind: KStage, Store: o.Store, Key: o.K
 
 // StageSlot hints that small chunks of a slot of n bytes will soon be read, and says where its footer begins.
 func StageSlot(o Obj, footerOff, n int64) Op {
-	op := Stage(o, n)
-	op.Off = footerOff
-	return op
+	return Op{Kind: KStage, Store: o.Store, Key: o.Key, Off: footerOff, Len: n}
 }
 
 // Obj is the object that a store operation addresses.
