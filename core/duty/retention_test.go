@@ -256,7 +256,7 @@ func (l *lab) gc() *labProc { return l.startProcess(startPass(keys.GC, runGC)) }
 // the job's marker is resolved
 // Spec R27: GC does not delete its output's intent; the orphan duty does, on seeing the ref
 // Spec GC3: Two reads, of the descriptor and of a ref, find the object's catalog entry
-// Spec GC5: Fetches the footer, reads the watermark, lists the chunks that outlive it
+// Spec GC5: Reads the watermark, fetches the footer, lists the chunks that outlive it
 // Spec GC6: The live chunks become the object's next revision, which has an intent and counts
 // against the byte budget
 // Spec GC8: The old object gets its next watcher before the GC marker is resolved

@@ -194,7 +194,7 @@ func TestGolden(t *testing.T) {
 // Spec R46: A reap-check's marker stores the object's class, where its footer is, and whether a
 // probe has found it dead
 // Spec SR2: A batch marker stores its slots with their footers' positions, the class, when it was
-// made and is due, and whether a stream reached 8 MiB
+// made and is due, and whether a stream reached 8 MiB or may be in many slots
 // Spec OR1.
 func TestRoundTrip(t *testing.T) {
 	for _, c := range codecs() {

@@ -43,7 +43,7 @@ func TestOwner(t *testing.T) {
 
 // R79: each key is deleted through its owner, and its copy there goes.
 //
-// Spec R79: If object caches are configured, a delete goes by way of them and evicts the object from
+// Spec R79: If object caches are configured, a delete of records goes by way of them and evicts the object from
 // them
 func TestTierDeletesThroughTheOwners(t *testing.T) {
 	g := newRig(t, nil)

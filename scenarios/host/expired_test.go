@@ -40,7 +40,9 @@ func withExpiringRecords(t *testing.T, moreSkew core.Ms, test func(r *run, u *ca
 		if err := stream.Create(context.Background(), s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: shortPolicy}}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := stream.Append(context.Background(), batch("one", "two")); err != nil {
+		backdated := batch("one", "two") // Records expire by their arrival, and not by these timestamps.
+		backdated.Records[0].Timestamp, backdated.Records[1].Timestamp = new(uint64(1)), new(uint64(1))
+		if _, err := stream.Append(context.Background(), backdated); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
@@ -52,6 +54,7 @@ func withExpiringRecords(t *testing.T, moreSkew core.Ms, test func(r *run, u *ca
 	})
 }
 
+// Spec RT4.
 func TestReadsHideExpiredRecords(t *testing.T) {
 	tier.Computing(t)
 	for _, starLives := range []bool{true, false} {

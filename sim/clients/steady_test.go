@@ -69,6 +69,8 @@ func (l *steadyLoad) tick(s *sim.Sim) {
 
 // Under steady load, span rows are bounded by the quota or by the spread of a stream, however far
 // away the age cap is. Below both, nothing is rewritten early.
+//
+// Spec SR2.
 func TestSteadyLoadBoundsSpanRows(t *testing.T) {
 	tier.Long(t)
 	const lag = 15 // appends while a survey and a rewrite run
