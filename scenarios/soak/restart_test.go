@@ -12,7 +12,7 @@ import (
 // A single server restarts three times, in each setup that the manual gives for that. The sessions and
 // followers of S2's client for TypeScript go on.
 func TestChatOutlastsRestarts(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	for name, setUp := range map[string]func(*fleet.Fleet, *fleet.Process) *fleet.Balancer{
 		"inherited": func(_ *fleet.Fleet, server *fleet.Process) *fleet.Balancer {
 			server.HoldPort()
