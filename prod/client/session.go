@@ -58,7 +58,7 @@ func (w *Writer) session() (stalled bool, err error) {
 		fields: []string{"Content-Type", s2.Session.ContentType()}, want: frames,
 	})
 	if err == nil {
-		defer answer.Body.Close()
+		defer func() { _ = answer.Body.Close() }()
 	}
 	if inTime := declared || noHeader.Stop(); !inTime {
 		return true, errNoHeader
