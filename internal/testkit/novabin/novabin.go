@@ -46,16 +46,24 @@ const Workers = "ad9bb49e"
 // Latest is the commit of the last release.
 const Latest = Workers
 
-var linking sync.Mutex
+// current is the working tree's executable in Go's cache, once a test has built it.
+var current struct {
+	sync.Mutex
+	path string
+}
 
 // Current builds nova from the working tree.
 func Current(tb testing.TB) Binary {
 	tb.Helper()
 	exe := filepath.Join(tb.TempDir(), "nova")
-	linking.Lock()
-	defer linking.Unlock()
-	// Unlike go build, go run keeps the executable in Go's cache, so all tests share one link.
-	runTool(tb, moduleRoot(tb), "go", "run", "-buildvcs=false", "-exec", "cp", "./cmd/nova", exe)
+	current.Lock()
+	defer current.Unlock()
+	if current.path != "" && exec.CommandContext(tb.Context(), "cp", current.path, exe).Run() == nil {
+		return Binary(exe)
+	}
+	// Unlike go build, go run keeps the executable in Go's cache, so all tests share one link. The run that links
+	// it names a temporary file instead, whose copying fails above.
+	current.path = runTool(tb, moduleRoot(tb), "go", "run", "-buildvcs=false", "-exec", `sh -c 'cp "$0" "$1" && echo "$0"'`, "./cmd/nova", exe)
 	return Binary(exe)
 }
 
