@@ -15,22 +15,22 @@ import (
 // Meanwhile clients append, and create, trim, configure and delete streams.
 func TestRollingUpgrade(t *testing.T) {
 	tier.Soak(t)
-	t.Run(novabin.Format1, func(t *testing.T) { rollAndSwitch(t, novabin.Format1, "format 3: upgrade nova") })
-	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3") })
+	t.Run(novabin.Format1, func(t *testing.T) { rollAndSwitch(t, novabin.Format1, "format 3: upgrade nova", true) })
+	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3", true) })
 	for _, release := range []string{novabin.Format3, novabin.Postgres, novabin.Directory, novabin.Guard, novabin.Undo, novabin.Tenants} {
-		t.Run(release, func(t *testing.T) { rollAndSwitch(t, release, "") })
+		t.Run(release, func(t *testing.T) { rollAndSwitch(t, release, "", true) })
 	}
 }
 
+// Only make soak also rolls back.
 func TestRollingUpgradeFromTheLastRelease(t *testing.T) {
 	tier.Tools(t)
-	t.Parallel()
-	rollAndSwitch(t, novabin.Latest, "")
+	rollAndSwitch(t, novabin.Latest, "", tier.Selected("soak"))
 }
 
 // rollAndSwitch ends with the old release being refused, with a notice. Without one, the release
 // has today's format, and nothing is switched.
-func rollAndSwitch(t *testing.T, release, notice string) {
+func rollAndSwitch(t *testing.T, release, notice string, rollsBack bool) {
 	const streams, perSecond = 20, 50
 	const short = "--local-dials" // Each release rewrites and deletes what the other wrote.
 	old, nova := novabin.Release(t, release), novabin.Current(t)
@@ -63,9 +63,11 @@ func rollAndSwitch(t *testing.T, release, notice string) {
 		}
 	}
 	serve("the start")
-	roll("forward", nova, all)
-	roll("back", old, all)
-	run(old, "verify", true, "")
+	if rollsBack {
+		roll("forward", nova, all)
+		roll("back", old, all)
+		run(old, "verify", true, "")
+	}
 	roll("forward", nova, all[:3])
 	if notice != "" {
 		run(nova, "upgrade", false, "auditor auditor-b")

@@ -12,7 +12,8 @@
 // are text files in testdata, and .ci/api compares its Go API. make compat runs these checks.
 //
 // Tests build old binaries from the git history. Here release 0.1 uses its migrated directory. In scenarios/soak,
-// a loaded fleet is rolled forward, back and forward: of the last release in each push, and of each from 0.2 on in make soak.
+// a loaded fleet of the last release is upgraded in each push. make soak rolls one of each release from 0.2 on
+// forward, back and forward.
 //
 // For a new release, name its commit in internal/testkit/novabin and .ci/api, add it to the lists here, add the
 // one before it to TestRollingUpgrade, and run:
