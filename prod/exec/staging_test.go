@@ -28,7 +28,7 @@ func TestStagingIsARing(t *testing.T) {
 			slots = append(slots, bytes.Repeat([]byte{byte(i)}, n))
 			s.add(smallRange{slotObj(i), 7, slots[i]})
 			for k, want := range slots {
-				if got, ok := s.read(slotObj(k), 7, int64(len(want))); ok && !bytes.Equal(got, want) || !ok && k >= i-1 {
+				if got, ok := s.read(slotObj(k), 7, int64(len(want))); (ok && !bytes.Equal(got, want)) || (!ok && k >= i-1) {
 					t.Fatalf("after slot %d, slot %d is held: %v, with %d bytes", i, k, ok, len(got))
 				}
 			}

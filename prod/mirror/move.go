@@ -96,10 +96,12 @@ func (s store) examine(ctx context.Context, progress func(context.Context) (mirr
 	if err != nil && !facts.Damaged {
 		return facts, "", err
 	}
-	if facts.Bare, err = s.isBare(ctx); err != nil || (len(t.signs) == 0 && !facts.Bare) {
+	facts.Bare, err = s.isBare(ctx)
+	if err != nil || (len(t.signs) == 0 && !facts.Bare) {
 		return facts, "", err
 	}
-	if facts.Progress, err = progress(ctx); err != nil {
+	facts.Progress, err = progress(ctx)
+	if err != nil {
 		return facts, "", err
 	}
 	if t.number > 0 && !facts.Damaged {
@@ -109,7 +111,8 @@ func (s store) examine(ctx context.Context, progress func(context.Context) (mirr
 		facts.Listed, err = s.listAll(ctx)
 		return facts, "", err
 	}
-	if facts.Listed, err = s.listOwn(ctx, mirror.Prefix, keys.GenerationsPrefix, mirror.MovesPrefix); err != nil {
+	facts.Listed, err = s.listOwn(ctx, mirror.Prefix, keys.GenerationsPrefix, mirror.MovesPrefix)
+	if err != nil {
 		return facts, "", err
 	}
 	facts.NewestNonce, err = s.unseal(ctx, facts.Listed, mirror.NewestTerm(facts.Listed))
