@@ -209,6 +209,12 @@ func TestDrawnBacklogs(t *testing.T) {
 	})
 }
 
+func TestAnUploadKeepsItsTurnAmongFetches(t *testing.T) {
+	tier.Long(t)
+	l := backlog{scale: 128, slots: 420, quiet: 20, quietBytes: 800, oneIn: 1, noStaging: true, skipsBulk: true, members: 8, perSecond: 500}
+	synctest.Test(t, func(t *testing.T) { l.rewrite(t) })
+}
+
 func TestBacklogsOfFullSize(t *testing.T) {
 	tier.Long(t)
 	for name, l := range map[string]backlog{
