@@ -33,8 +33,8 @@ const (
 	budgetLeapFactor  = 1.3                    // growth when the last such answer is longer ago than budgetLongQuiet
 	budgetLongQuiet   = 2 * time.Second
 	budgetMinRate     = 1 // a second
-	// budgetIdleRate replaces a lower measured rate, which shows how little was sent, and not what the store
-	// takes. Only further such answers lower the budget below it.
+	// budgetIdleRate replaces a lower measured rate while most of the budget is unused. That shows how little
+	// was sent, and not what the store takes. Only further such answers lower the budget below it.
 	budgetIdleRate = 200
 )
 
@@ -110,7 +110,10 @@ func (b *Budget) noteAnswer(definite bool, err error) {
 	quiet := now.Sub(b.changedAt) >= budgetWindow
 	switch {
 	case retry.IsThrottled(err) && quiet: // otherwise the request was sent before the limit was lowered
-		b.setLimit(max(min(limit, rate.Limit(max(seen, budgetIdleRate)))*budgetLowerFactor, min(limit, budgetMinRate)), now)
+		if rate.Limit(seen) < limit/2 {
+			seen = max(seen, budgetIdleRate)
+		}
+		b.setLimit(max(min(limit, rate.Limit(seen))*budgetLowerFactor, min(limit, budgetMinRate)), now)
 		b.loweredAt = now
 	case definite && limit < b.max && quiet:
 		grow := rate.Limit(budgetGrowFactor)
