@@ -24,7 +24,7 @@ func TestThresholdsShrinkOnlyWithDialsOfSeconds(t *testing.T) {
 func TestTheSmallRangeHasChunksUnder256KiB(t *testing.T) {
 	d := core.SpecDials()
 	for n, want := range map[int64]int64{256<<10 - 1: 0, 256 << 10: 256 << 10} {
-		footer := format.Footer(format.EncodeFooter([]format.Chunk{{Stream: 1, Count: 1, Len: n}}))
+		footer := format.EncodeFooter([]format.Chunk{{Stream: 1, Count: 1, Len: n}})
 		if got := SmallRangeStart(&d, footer); got != want {
 			t.Errorf("with a chunk of %d bytes the small range starts at %d, want %d", n, got, want)
 		}
