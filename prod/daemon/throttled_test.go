@@ -91,6 +91,7 @@ func testAppendsDoNotWaitForAThrottledAuditor(t *testing.T) {
 	began := time.Now()
 	beside := latencies(100)
 	perSecond := float64(served.Load()) / time.Since(began).Seconds()
+	t.Logf("%.0f requests a second, %d refused, the slowest appends %v", perSecond, refused.Load(), beside[95:])
 	if perSecond < 75 || refused.Load() == 0 || refused.Load() > served.Load()/5 {
 		t.Errorf("the store serves %.0f requests a second, and refuses %d", perSecond, refused.Load())
 	}

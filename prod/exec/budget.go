@@ -8,6 +8,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"nova/internal/retry"
+	"nova/internal/wait"
 )
 
 // Budget bounds a rate, of bytes or of requests. A budget of requests also learns: when
@@ -16,6 +17,7 @@ import (
 type Budget struct {
 	limiter *rate.Limiter
 	max     rate.Limit
+	burst   int  // at most
 	waiter  gate // only one caller waits for the limiter: a new limit holds for all others at once
 
 	mu          sync.Mutex
@@ -23,14 +25,16 @@ type Budget struct {
 	loweredAt   time.Time // when the limit was lowered last
 	windowStart time.Time // when windowCount began
 	windowCount int       // requests that the store took since windowStart
+	refusals    int       // and those that it did not
 	lastRate    float64   // requests a second in the last whole window
 }
 
 const (
 	budgetWindow      = 500 * time.Millisecond // the rate is measured over such a time
 	budgetLowerFactor = 0.8                    // a store that asks for fewer requests gets this share of the last rate
-	budgetGrowFactor  = 1.05                   // growth after a window without such an answer
-	budgetLeapFactor  = 1.3                    // growth when the last such answer is longer ago than budgetLongQuiet
+	budgetGrowFactor  = 1.05                   // growth after a window with few such answers
+	budgetLeapFactor  = 1.3                    // growth when the limit has not been lowered for budgetLongQuiet
+	budgetFewRefusals = 0.1                    // of a window's requests: a store refuses some at any rate
 	budgetLongQuiet   = 2 * time.Second
 	budgetMinRate     = 1 // a second
 	// budgetIdleRate replaces a lower measured rate while most of the budget is unused. That shows how little
@@ -45,7 +49,7 @@ func NewBudget(perSecond float64, burst int) *Budget {
 	if perSecond <= 0 {
 		l = rate.Inf
 	}
-	return &Budget{limiter: rate.NewLimiter(l, max(1, burst)), max: l, waiter: make(gate, 1), windowStart: time.Now()}
+	return &Budget{limiter: rate.NewLimiter(l, max(1, burst)), max: l, burst: max(1, burst), waiter: make(gate, 1), windowStart: time.Now()}
 }
 
 // Wait blocks until the budget holds n or a whole burst, and takes n. What was missing is a
@@ -59,6 +63,11 @@ func (b *Budget) Wait(ctx context.Context, n int64) error {
 		return err
 	}
 	defer b.waiter.leave()
+	// Evenly spaced requests would take each place of a full store as it becomes free. So a lowered
+	// budget is spent in groups, and appends get through between them.
+	if limit := b.limiter.Limit(); limit < b.max && b.limiter.Tokens() < 1 {
+		_ = wait.Sleep(ctx, time.Duration(float64(b.limiter.Burst()/2)/float64(limit)*float64(time.Second))) // WaitN meets the end of ctx.
+	}
 	for {
 		first := min(n, int64(b.limiter.Burst()))
 		err := b.limiter.WaitN(ctx, int(first))
@@ -97,25 +106,27 @@ func (b *Budget) noteAnswer(definite bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	if !retry.IsThrottled(err) {
+	if retry.IsThrottled(err) {
+		b.refusals++
+	} else {
 		b.windowCount++
 	}
 	elapsed := now.Sub(b.windowStart)
 	seen := max(b.lastRate, float64(b.windowCount)/max(elapsed, budgetWindow/5).Seconds())
+	overloaded := retry.IsThrottled(err) && float64(b.refusals) >= budgetFewRefusals*seen*budgetWindow.Seconds()
 	if elapsed >= budgetWindow {
 		b.lastRate = float64(b.windowCount) / elapsed.Seconds()
-		b.windowStart, b.windowCount = now, 0
+		b.windowStart, b.windowCount, b.refusals = now, 0, 0
 	}
 	limit := b.limiter.Limit()
-	quiet := now.Sub(b.changedAt) >= budgetWindow
 	switch {
-	case retry.IsThrottled(err) && quiet: // otherwise the request was sent before the limit was lowered
+	case overloaded && now.Sub(b.loweredAt) >= budgetWindow: // otherwise the request was sent before the limit was lowered
 		if rate.Limit(seen) < limit/2 {
 			seen = max(seen, budgetIdleRate)
 		}
 		b.setLimit(max(min(limit, rate.Limit(seen))*budgetLowerFactor, min(limit, budgetMinRate)), now)
 		b.loweredAt = now
-	case definite && limit < b.max && quiet:
+	case definite && limit < b.max && now.Sub(b.changedAt) >= budgetWindow:
 		grow := rate.Limit(budgetGrowFactor)
 		if now.Sub(b.loweredAt) > budgetLongQuiet {
 			grow = budgetLeapFactor
@@ -128,7 +139,5 @@ func (b *Budget) setLimit(l rate.Limit, now time.Time) {
 	b.limiter.SetLimit(l)
 	b.changedAt = now
 	// A burst of more than a quarter second's requests would exceed a low rate.
-	if l < b.max && float64(b.limiter.Burst()) > float64(l)/4 {
-		b.limiter.SetBurst(max(1, int(l/4)))
-	}
+	b.limiter.SetBurst(max(1, int(min(l/4, rate.Limit(b.burst)))))
 }
