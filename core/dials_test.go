@@ -7,14 +7,14 @@ import (
 	"nova/core"
 )
 
-// Spec TD16: The waits of 5 and 3 minutes have no flag; `nova.auditor.teardown.gated` counts gated
-// walks
+// Spec TD16: The waits of 5 and 3 minutes have no flag of their own; `nova.auditor.teardown.gated`
+// counts gated walks
 // Spec ST19: The duty checks every 5 minutes whether an open chain's star is alive
 // Spec RC11: The GC thresholds are fixed: dead fraction 0.5, at least 64 MiB
 // Spec SR27: Defaults: markers per era (1), member parallel (8), output cap (256 MiB), lingers (5
 // min), age caps (24 h standard and 1 h express; 5 min in `nova serve` without a bucket)
 // Spec SR28: The warm set (2 GiB a sub-era) and the member plan (2048 a pass) are fixed bounds
-// Spec SR5, TD15, SR16, RC3, SR2, SR18.
+// Spec SR5, TD15, SR16, RC3, SR2, SR18, SR15, C14.
 func TestSpecDialsKeepTheirContracts(t *testing.T) {
 	d := core.SpecDials()
 	if err := d.Check(); err != nil {
@@ -50,6 +50,8 @@ func TestSpecDialsKeepTheirContracts(t *testing.T) {
 		{"teardown width", int64(d.TeardownWidth), 8},
 		{"live head probe", int64(d.LiveHeadProbe), int64(5 * minute)},
 		{"settle batch", int64(d.SettleBatch), 32},
+		{"slots from which nothing is prefetched", int64(d.ManySlots), 32},
+		{"keys watched for late outputs", int64(d.InProduction().LateRows), 8192},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s is %d, the specification says %d", c.name, c.got, c.want)

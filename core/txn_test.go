@@ -18,6 +18,7 @@ func repeat(n int, w func(key string) core.Write) []core.Write {
 }
 
 // Spec G9: etcd's limits: transactions are split in an order that keeps the promise
+// Spec C35.
 func TestCheckTxn(t *testing.T) {
 	put := func(k string) core.Write { return core.Put(k, "") }
 	at := func(k string, rev int64) core.Version { return core.Version{Key: k, Rev: rev} }
@@ -41,7 +42,7 @@ func TestCheckTxn(t *testing.T) {
 		{"a write without a key", []core.Write{core.Put("", "v")}, "names no key"},
 		{"too many compares", append(repeat(core.TxnOps+1, core.IfMissing), put("z")), "129 compares and 1 writes, at most 128"},
 		{"too many writes", repeat(core.TxnOps+1, put), "0 compares and 129 writes, at most 128"},
-		{"too many bytes", []core.Write{core.Put("k", strings.Repeat("v", core.TxnBytes))}, "bytes, at most"},
+		{"too many bytes", []core.Write{core.Put("k", strings.Repeat("v", core.TxnBytes))}, "bytes, at most 1500000"},
 		{"too many bytes of keys", []core.Write{core.Del(strings.Repeat("k", core.TxnBytes+1))}, "bytes, at most"},
 		{"one key put twice", []core.Write{core.Put("k", "1"), core.Put("k", "2")}, "put(k) and put(k) touch one key"},
 		{"one key put and deleted", []core.Write{core.Put("k", "1"), core.Del("k")}, "put(k) and del(k) touch one key"},

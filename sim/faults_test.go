@@ -102,3 +102,19 @@ func othersIn(a, b string) (n int) {
 	}
 	return n
 }
+
+// Spec I18.
+func TestAClientsClockCanBeFarAhead(t *testing.T) {
+	var plan faults.Plan
+	plan.Rate[faults.Ahead] = faults.Million
+	for seed := range uint64(20) {
+		r := sim.Run(sim.Config{Seed: seed, Plan: &plan, Effects: 2000, Scene: clients.Nova, NoBackups: true})
+		if r.Breach != nil {
+			t.Fatalf("seed %d: %v", seed, r.Breach)
+		}
+		if r.Count.Faults[faults.Ahead] > 0 {
+			return
+		}
+	}
+	t.Error("no client's clock was ahead")
+}

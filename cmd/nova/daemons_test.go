@@ -53,6 +53,8 @@ func devOf(t *testing.T, flags ...string) (server string, cluster []string) {
 }
 
 // The daemons and the client as processes of their own, over the stores of nova dev.
+//
+// Spec A4.
 func TestDaemons(t *testing.T) {
 	tier.Long(t)
 	data := filepath.Join(t.TempDir(), "data")

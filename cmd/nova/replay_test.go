@@ -238,6 +238,8 @@ func TestJournalThatIsDamaged(t *testing.T) {
 }
 
 // The daemons' flags: each writes its own journal, which is replayed once it ended.
+//
+// Spec I13.
 func TestDaemonsKeepJournals(t *testing.T) {
 	tier.Long(t)
 	dir := t.TempDir()
@@ -260,7 +262,11 @@ func TestDaemonsKeepJournals(t *testing.T) {
 			t.Errorf("a journal is shared: %d\n%s", code, errs)
 		}
 	})
-	for _, name := range []string{"auditor", "star", "data/" + demo.JournalDir} {
+	t.Run("record a server", func(t *testing.T) {
+		_, at := daemonOf(t, append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, mine("serve")...), `for=clients address=(\S+)`)
+		terminal{T: t}.does("", 0, "created", "stream", "create", "a", "--server", at[0])
+	})
+	for _, name := range []string{"auditor", "star", "serve", "data/" + demo.JournalDir} {
 		code, out, errs := nova(t, "", "sim", "replay", filepath.Join(dir, name))
 		if code != 0 || !strings.Contains(out, "no divergence") || strings.Contains(out, " 0 turns") {
 			t.Errorf("%s: %d\n%s%s", name, code, out, errs)

@@ -37,8 +37,8 @@ func (r *rig) finished(d *Decommission, v core.Verdict, a, b uint64) {
 //
 // Spec ND1: A decommission is recorded, for good, only after all chains of the drained star are
 // settled
-// Spec ND2: A decommission makes all batch markers of the star due at once, unless `--cool-down` is
-// given
+// Spec ND2: Unless `--cool-down` is given, a decommission makes the star's batch markers due at once,
+// except those that have failed or wait for a missing slot
 func TestDecommission(t *testing.T) {
 	r := newRig(t)
 	a, b := drained(r)
@@ -112,8 +112,9 @@ func TestRefusals(t *testing.T) {
 // accepts a star that runs, and leaves them to the duty
 // Spec ND3: Once every slot is rewritten, a decommission deletes the chains' rows, and lists and
 // deletes what is left of their objects
-// Spec C45: Decommission of a star with unsettled slots, live intents and standing markers: it waits
-// or refuses with the list of reasons; afterwards only the record of the decommission names the star.
+// Spec C45: Decommission of a star with unsettled slots, live intents and standing markers: it waits or
+// refuses with the list of reasons; afterwards the record of the decommission is the only key of Nova's
+// with the star's name.
 func TestTheListOfReasons(t *testing.T) {
 	r := newRig(t)
 	a, b := drained(r)

@@ -197,6 +197,13 @@ func TestMarkersThatMove(t *testing.T) {
 
 // The force-drain ripens what the armed clocks hold back, not what backs off.
 func TestRipenLeavesTheBackoff(t *testing.T) {
+	t.Run("failed", func(t *testing.T) { testRipenLeaves(t, func(m *format.BatchMarker) { m.Attempts = 3 }) })
+	t.Run("a slot is missing", func(t *testing.T) {
+		testRipenLeaves(t, func(m *format.BatchMarker) { m.Missing, m.Slots[0].State = m.Birth, format.SlotMissing })
+	})
+}
+
+func testRipenLeaves(t *testing.T, holdBack func(*format.BatchMarker)) {
 	r := newRig(t)
 	drained(r)
 	r.decommission(Order{Star: "s1"})
@@ -206,7 +213,8 @@ func TestRipenLeavesTheBackoff(t *testing.T) {
 	val, _ := r.row(failing)
 	m, _ := format.DecodeBatchMarker(val)
 	was := keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot)
-	m.Attempts, m.Ready = 3, r.Now+5000
+	holdBack(&m)
+	m.Ready = r.Now + 5000
 	r.Land(core.Txn(core.Put(failing, m.Encode()), core.Del(was), core.Put(keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot), "")))
 	n := len(r.Keys("due/denorm/"))
 	rep, v := r.decommission(Order{Star: "s1"})

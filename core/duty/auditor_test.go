@@ -123,8 +123,8 @@ func TestAuditorRegisters(t *testing.T) {
 // of them for at most its class's age cap, the two graces of its trim and what the
 // duties take.
 //
-// Spec R36: Express buckets hold no settled objects. A slot stays there for its age cap and two read
-// graces, and until the backups know that it is dead
+// Spec R36: A bucket of only the express class holds no settled objects. A slot goes within its age cap
+// and two read graces, or later if the backups do not know yet that it is dead
 func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 	tier.Long(t)
 	l := rewriteWorld(t)

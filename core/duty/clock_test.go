@@ -6,6 +6,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 )
 
 const tenYears = core.Ms(10 * 365 * 86_400_000)
@@ -220,6 +221,29 @@ func TestARetentionThatAWrongClockBegan(t *testing.T) {
 		if ks := l.Keys("due/retention"); l.mark(1) != 0 || len(ks) != 1 || ks[0] < due {
 			t.Errorf("%s: the watermark is %d, the markers are %v, want none before %s", what, l.mark(1), ks, due)
 		}
+	}
+}
+
+// Spec C7, F11.
+func TestADeleteOnEmptyThatAWrongClockBegan(t *testing.T) {
+	l := newLab(t)
+	l.create(1, 0)
+	l.PutRow(keys.Stream(1), format.Stream{Bucket: "b", Name: "n1", Birth: l.Now, DeleteOnEmpty: testAge}.Encode())
+	l.PutRow(keys.Writer(1), format.Writer{Star: "decommissioned", Epoch: 1}.Encode())
+	marker := plan.EmptyMarker(&l.Dials, 1, l.Now+testAge)
+	l.PutRow(marker.Version.Key, marker.Val)
+	isDeleted := func() bool { return len(l.Keys("due/teardown/")) > 0 }
+	l.Now += tenYears
+	if !l.runWithClockAhead(l.retention(), func(op *core.Op) bool { return op.Key == keys.ChainHead("decommissioned", 1) }) {
+		t.Fatal("the clock was never set right")
+	}
+	if isDeleted() {
+		t.Fatal("the stream is deleted before its minimum age")
+	}
+	l.Now += 2 * testAge
+	l.retention().RunUntilWait()
+	if !isDeleted() {
+		t.Error("the stream is not deleted after its minimum age")
 	}
 }
 

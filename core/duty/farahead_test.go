@@ -7,6 +7,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/testkit/machinetest"
 )
 
 // honest is the longest that an armer of each queue dates a marker ahead.
@@ -99,7 +100,7 @@ func TestAReapCheckDatedAnewIsUnconfirmed(t *testing.T) {
 // An intent that was born, or looked at, by a clock years ahead comes to its end
 // all the same, with every grace counted from when that was seen.
 //
-// Spec G11.
+// Spec G11, F7.
 func TestAnIntentOfAWrongClockIsJudged(t *testing.T) {
 	for _, condemned := range []bool{false, true} {
 		l := newLab(t)
@@ -119,6 +120,7 @@ func TestAnIntentOfAWrongClockIsJudged(t *testing.T) {
 		}
 		obj := core.Obj{Store: "std", Key: at.Key()}
 		l.PutObject(obj, "torn")
+		sent := l.recordOps()
 		begin, p := l.Now, l.auditor(Only(keys.Orphan))
 		for l.Object(obj) != "" && l.Now < begin+10*3_600_000 {
 			l.runProcessesUntil(l.Now+60_000, p)
@@ -132,6 +134,9 @@ func TestAnIntentOfAWrongClockIsJudged(t *testing.T) {
 			t.Errorf("condemned %v: the object went after %d ms (%v left), want at least %d", condemned, took, l.Object(obj) != "", least)
 		}
 		l.runProcessesUntil(l.Now+60_000, p)
+		for _, op := range sent(core.KTxn, "") {
+			machinetest.CheckDeletesAreCompared(t, op.Txn, "sched/orphan/")
+		}
 		if left := append(l.Keys("due/orphan"), l.Keys("sched/orphan")...); len(left) != 0 {
 			t.Errorf("condemned %v: left %v", condemned, left)
 		}

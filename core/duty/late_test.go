@@ -73,6 +73,8 @@ func TestLateSlots(t *testing.T) {
 }
 
 // The oldest rows go, but not before their keys were seen empty.
+//
+// Spec C14.
 func TestLateRowsAreBounded(t *testing.T) {
 	l := newLab(t)
 	l.Dials.LateRows = 2
@@ -100,7 +102,7 @@ func TestLateRowsAreBounded(t *testing.T) {
 	}
 }
 
-// Spec C14.
+// Spec C14, OR5.
 func TestFormat1GetsNoLateRows(t *testing.T) {
 	for rows, upgrade := range []format.Upgrade{{}, {To: format.Format2}} {
 		l := newLab(t)

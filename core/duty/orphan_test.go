@@ -39,6 +39,7 @@ func drainOrphans(l *lab) {
 func transit(t *testing.T) *lab {
 	l := newLab(t)
 	l.Dials.PartMin, l.Dials.PartMax, l.Dials.OutputCap = 100, 300, 100_000
+	l.Dials.LateSweep = l.Dials.InProduction().LateSweep
 	l.mintChain("a", 4, core.Standard)
 	l.create(1, 0)
 	l.addBatch("a", 4, false, []append1{{1, 10}}, []append1{{1, 3}, {2, 1}})
@@ -163,6 +164,15 @@ func TestOrphanFindings(t *testing.T) {
 		{"parts", func(l *lab) { _, p := l.move(); p.RunPast(core.KCopyPart) }, format.LookNothing, 0},
 		{"an object", func(l *lab) { _, p := l.move(); p.RunPast(core.KComplete) }, format.LookDead, 0},
 		{"a visible object", func(l *lab) { _, p := l.move(); p.RunPast(core.KComplete).RunPast(core.KTxn) }, format.LookVisible, 1},
+		{"a visible object that is mostly dead", func(l *lab) {
+			_, p := l.move()
+			p.RunPast(core.KComplete).RunPast(core.KTxn)
+			row, _ := format.DecodeRef(l.Row(keys.Ref(1, 12)).Val)
+			l.Dials.GCMinDead, row.Entries[0].LiveFrom = 1, 10
+			l.PutRow(keys.Trim(1), format.EncodeNumber(10))
+			l.catalog(1, row.Entries...)
+			l.want[1] = l.want[1][len(l.want[1])/13*10:] // 10 of 13 records are trimmed.
+		}, format.LookVisible, 1},
 		{"a torn object", func(l *lab) {
 			_, p := l.move()
 			p.RunPast(core.KTxn)
@@ -295,8 +305,8 @@ func TestOrphanMeetsRetry(t *testing.T) {
 //
 // Spec G3: A request outlives its judgement: two looks, rights with an admission bound, only a
 // sole creator with definite answers resolves its intent
-// Spec C14: A PUT is held for longer than intent and grace, the orphan duty runs to its end, then
-// it lands. It does not stay for ever.
+// Spec C14: A PUT is held for longer than intent and grace, the orphan duty runs to its end, then it
+// lands. From format 2 on a sweep removes it, while its key is among the newest 8,192 that are watched.
 func TestOrphanLateLanding(t *testing.T) {
 	for _, kind := range []core.Kind{core.KCreateUpload, core.KCopyPart, core.KUploadPart, core.KComplete} {
 		l := transit(t)

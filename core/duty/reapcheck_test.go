@@ -83,14 +83,17 @@ func drainReap(l *lab) {
 // Spec R48: An object is deleted only if the second probe finds it dead too
 // Spec RC4: An object is deleted when it has been wholly dead for a read grace, and the backups know
 // that
-// Spec R46.
+// Spec R46, R49, RC3.
 func TestReapTwoPhases(t *testing.T) {
-	l, _, obj := worldWithReapCheck(t, false)
+	l, entry, obj := worldWithReapCheck(t, false)
 	p := reapPass(l)
 	p.RunUntilWait()
 	ms, dues := l.markers()
 	if len(ms) != 1 || !ms[0].Confirmed || dues[0].At != l.Dials.GraceEnd(l.Now) || p.Notes[core.NoteReapConfirmArmed] != 1 {
 		t.Fatalf("%+v %+v", ms, dues)
+	}
+	if ms[0].Footer != entry.Footer {
+		t.Errorf("the confirmed marker has the footer at %+v, want %+v", ms[0].Footer, entry.Footer)
 	}
 	if l.Object(obj) == "" {
 		t.Fatal("an unconfirmed marker deleted")

@@ -41,8 +41,9 @@ func retentionWorld(t *testing.T) *lab {
 // then on
 // Spec RT7: Every pass drops the refs that are wholly below the first record to keep, and arms their
 // objects' reap-checks in the same transaction
-// Spec RT10: The next pass is due when the oldest remaining object or ref to slots expires. If there
-// is none, it is due after one age limit, or later once the stream stays empty
+// Spec RT10: The next pass is due when the oldest remaining object or ref to slots expires. If there is
+// none, it is due after one age limit, or later once the stream stays empty. It is always due within 400
+// days
 // Spec C27: Retention run twice in a row: the second pass writes nothing but its own next marker.
 // Spec G7, RT6, RT8, RT4.
 func TestRetentionLife(t *testing.T) {
@@ -294,7 +295,8 @@ func TestGCLife(t *testing.T) {
 // Spec GC10: Converges: the revision key derives from what does not change until the commit; the
 // marker is the watcher for the whole pass
 // Spec GC8, R28.
-// Spec R31: Until a rewrite commits, each retry computes the same revision
+// Spec R31: Until a rewrite commits, each retry computes the same revision, unless a settle rewrite
+// finds more records and so merges other objects
 func TestGCCrashSweep(t *testing.T) {
 	l, source := gcWorld(t)
 	n := sweepCuts(l, func(l *lab) *labProc { return l.gc() }, (*lab).settleDown, func(l *lab, at string) {
@@ -405,4 +407,16 @@ func TestGCOfAChainSlot(t *testing.T) {
 		t.Errorf("left %v, want %s", l.Keys("due/"), want)
 	}
 	t.Logf("%d cuts", n)
+}
+
+// Spec RT5, RT7.
+func TestOnePassExpiresSeveralPagesOfRefs(t *testing.T) {
+	l := retentionWorld(t)
+	l.Dials.ScanPage = 1
+	l.Now += 6
+	l.armRetention(1)
+	l.retention().RunUntilWait()
+	if refs := l.Keys("ref/"); l.mark(1) != 11 || len(refs) != 1 {
+		t.Errorf("the watermark is %d and the refs are %v, want 11 and the ref to slots", l.mark(1), refs)
+	}
 }

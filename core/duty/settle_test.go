@@ -297,3 +297,14 @@ func TestDroppedSlotsStayForADay(t *testing.T) {
 		t.Errorf("after a day, %d replicas stand, and the head is %+v", behind(), h)
 	}
 }
+
+// Spec ST17.
+func TestASettlementNotesACrossing(t *testing.T) {
+	l := settleWorld(t)
+	l.Dials.SizeTrigger = 1
+	settlePass(l).RunUntilWait()
+	m, err := format.DecodeBatchMarker(l.Row(l.Keys("due/denorm/")[1]).Val)
+	if err != nil || !m.Crossing || m.Class != core.Express || m.Ready != m.Birth+l.Dials.Linger[core.Express] {
+		t.Errorf("%+v, %v; want an express batch with a crossing, due after the linger", m, err)
+	}
+}

@@ -16,8 +16,9 @@ import (
 // C25: one of twenty sources of a rewrite is truly gone. The others settle in the
 // first pass; the range is reported missing, and lost once a person has accepted that.
 //
-// Spec C25: One of twenty sources of a rewrite is truly gone. The range is reported lost, once,
-// loudly, when a person has accepted the loss; the others settle within two passes.
+// Spec C25: One of twenty sources of a rewrite is truly gone. Refs that do not name it settle within two
+// passes. When a person has accepted the loss, the range is reported lost, once, loudly, and the rest
+// settles.
 // Spec G21.
 func TestSettleRewriteOfALostSlot(t *testing.T) {
 	l := newLab(t)
@@ -101,6 +102,8 @@ func TestSettleRewriteOfALostTailObject(t *testing.T) {
 
 // One damaged row stops its stream, not the others, and its marker is parked: the
 // slots stay.
+//
+// Spec C6.
 func TestSettleRewriteOfADamagedRow(t *testing.T) {
 	l := rewriteWorld(t)
 	k := l.Keys("ref/0000000000000002/")[0]

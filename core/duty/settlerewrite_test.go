@@ -35,8 +35,8 @@ func rewriteWorld(t *testing.T) *lab {
 // Spec SR17: A stream's rewrite also takes its adjoining records from other batches
 // Spec SR23: When all streams of a batch are copied, a trim-check, due a read grace later, replaces
 // its marker
-// Spec SR25: Copied bytes are counted in `nova.auditor.settle.bytes`, and copied spans in
-// `nova.auditor.settle.spans`
+// Spec SR25: The bytes and spans that are copied out of slots are counted in `nova.auditor.settle.bytes`
+// and `nova.auditor.settle.spans`
 // Spec R1, R6, R19, R20.
 func TestSettleRewriteLife(t *testing.T) {
 	l := rewriteWorld(t)
@@ -70,8 +70,8 @@ func TestSettleRewriteLife(t *testing.T) {
 //
 // Spec SR18: After the linger, only streams with at least 8 MiB in slots, or in many slots, are
 // copied; at the age cap, all are
-// Spec SR24: If streams were left out, the marker stays, loses its crossing flag, and is next due
-// at its age cap
+// Spec SR24: If only small streams were left out, the marker stays, loses its crossing flag, and is next
+// due at its age cap
 func TestSettleRewriteLinger(t *testing.T) {
 	l := newLab(t)
 	l.Dials.SizeTrigger = 5 * recordSize
@@ -187,8 +187,8 @@ func TestSettleRewriteWithoutItsLease(t *testing.T) {
 // Spec R28: The duty's own marker resolves last
 // Spec R71: Crash between the commit and arming the source's watcher: the retry copies nothing, and
 // arms it
-// Spec R72: A job arms the next marker and resolves its own in one transaction. A crash there, or a
-// lost reply, leaves no second marker
+// Spec R72: A job arms the next marker and resolves its own in one transaction, which takes effect only
+// once, also after a crash or a lost reply
 // Spec R78: Crash during a settle rewrite: the retry copies only the streams that were not finished
 // Spec SR26: Completed members judge as covered on a re-run; outputs that were published and never
 // referenced stay under their intents
@@ -352,6 +352,13 @@ func TestAnEraTakesSoManyMarkers(t *testing.T) {
 	l.settleRewrite().RunUntilWait()
 	if left := l.Keys("due/denorm"); len(left) != 2 {
 		t.Errorf("of two markers that are not due, %v are left", left)
+	}
+
+	dueAt := func(at core.Ms) core.Row {
+		return core.Row{Val: format.BatchMarker{Slots: []format.BatchSlot{{}}, Ready: at}.Encode()}
+	}
+	if era := appendRipe(nil, []core.Row{dueAt(1), dueAt(3), dueAt(1)}, 2, 0); len(era) != 1 {
+		t.Errorf("an era takes %d markers, and the second is not due", len(era))
 	}
 }
 

@@ -187,8 +187,8 @@ func TestTeardownOfManyRows(t *testing.T) {
 
 // C6: a row that does not decode keeps its objects; the marker is parked.
 //
-// Spec C6: One stream's row does not decode. Its objects are untouchable and reported; every other
-// stream's garbage goes.
+// Spec C6: One stream's row does not decode. Its objects are untouchable and reported; other streams are
+// still rewritten, and their dead settled objects go. A damaged ref to slots keeps its chain's slots.
 func TestTeardownOfADamagedRow(t *testing.T) {
 	l, markers := teardownWorld(t)
 	for _, k := range markers {
@@ -218,7 +218,7 @@ func TestTeardownOfADamagedRow(t *testing.T) {
 // ones already have reap-checks
 // Spec TD14: A teardown can be repeated after a crash at any step. If there are two final markers,
 // both are resolved
-// Spec TD8.
+// Spec TD8, TD1.
 func TestTeardownCrashSweep(t *testing.T) {
 	for _, phase := range []string{"gated", "first", "final"} {
 		l, markers := teardownWorld(t)
@@ -324,6 +324,7 @@ func TestTeardownWithoutSpace(t *testing.T) {
 func TestEachBatchMarkerAloneGatesATeardown(t *testing.T) {
 	for kept := range 3 {
 		l, markers := teardownWorld(t)
+		l.Dials.ScanPage = 1 // The refs to slots are not on the first page.
 		for i, key := range markers {
 			if i != kept {
 				l.resolve(key)

@@ -30,8 +30,8 @@ func drawMs(t *rapid.T) core.Ms {
 	return core.Ms(rapid.OneOf(rapid.Int64Min(0), rapid.Int64Range(0, 100)).Draw(t, "at"))
 }
 
-// Spec R4: An output's key is computed from its basin, stream, epoch, first record and revision, so
-// a retry gets the same one
+// Spec R4: An output's key is computed from its basin, stream, epoch, first record and revision, so a
+// retry that reads the same refs and watermark gets the same one
 // Spec RC1: `due/reap/{shard}/{graceEndMs}~{objectKey}` carries class, footer window and the
 // confirmed flag
 // Spec SR3.
@@ -195,6 +195,7 @@ func drawDue(t *rapid.T) Due {
 	return d
 }
 
+// Spec C43.
 func TestEveryKeyParses(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		key, again := made(t)

@@ -55,6 +55,7 @@ func TestOrder(t *testing.T) {
 	})
 }
 
+// Spec C43.
 func TestRowRanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		id, other, from, last := drawNumber(t), drawNumber(t), drawNumber(t), drawNumber(t)
@@ -74,6 +75,8 @@ func TestRowRanges(t *testing.T) {
 		check(ChainTrim(star2, other), star == star2 && id == other, start, end)
 		start, end = BucketNamesRange(star)
 		check(Name(star2, star), star == star2, start, end)
+		check(Name(star+"x", "n"), false, start, end)
+		check(Name(star+"/x", "n"), false, start, end)
 		start, end = StarMintsRange(star)
 		check(Mint(star2, core.Standard), star == star2, start, end)
 		p := ChainPrefix(star, id)

@@ -51,9 +51,9 @@ func checkBreaches(t *testing.T, found []Breach, what string) {
 // policy of 1000 ms. Its records [0, 5) are in an entry, live from 2 on, with the newest
 // at 5 ms; [5, 7) and [7, 9) are in spans.
 //
-// Spec L10: Records go only below a trim that was asked for, or when they are older than their
-// policy; a stream only when its deletion was asked for; what is committed after the tombstone is
-// not acknowledged
+// Spec L10: Records go only below a trim that was asked for, when they are older than their policy, or
+// by an accepted loss; a stream only when its deletion was asked for, or by its delete-on-empty; what is
+// committed after the tombstone is not acknowledged
 func TestWhoTrims(t *testing.T) {
 	rise := func(m *model, to uint64) { m.put(keys.Trim(9), format.EncodeNumber(to)) }
 	skew := core.SpecDials().Skew
@@ -87,7 +87,7 @@ func TestWhoTrims(t *testing.T) {
 	}
 }
 
-// TestWhoDeletes: a tombstone needs a client's request.
+// TestWhoDeletes: a tombstone needs a client's request, or a stream that has been empty for long enough.
 //
 // Spec L10.
 func TestWhoDeletes(t *testing.T) {
@@ -96,6 +96,20 @@ func TestWhoDeletes(t *testing.T) {
 	}
 	checkBreaches(t, passing(t, 1, 3, func(m *model) { m.ask(Ask{Stream: 9, Delete: true}); bury(m) }), "")
 	checkBreaches(t, passing(t, 1, 3, func(m *model) { m.ask(Ask{Stream: 10, Delete: true}); bury(m) }), "no client asked for it")
+
+	const minAge = 3_600_000
+	asEmpty := func(records uint64) func(*model) {
+		return func(m *model) {
+			s := format.Stream{Bucket: "b", Name: "empty", DeleteOnEmpty: minAge}
+			m.put(keys.Stream(77), s.Encode())
+			m.put(keys.Writer(77), format.Writer{Star: "s", Epoch: 1, End: records}.Encode())
+			s.Deleted = true
+			m.put(keys.Stream(77), s.Encode())
+		}
+	}
+	checkBreaches(t, passing(t, minAge, 3, asEmpty(0)), "")
+	checkBreaches(t, passing(t, minAge, 3, asEmpty(1)), "deleted as empty, and has records")
+	checkBreaches(t, passing(t, minAge/2, 3, asEmpty(0)), "before its minimum age")
 }
 
 // TestUnheard: a judge that is not told what clients ask for does not judge who trims or

@@ -12,6 +12,7 @@ import (
 // records are lost only if a person accepted the loss of the slot that held them.
 //
 // Spec L14: No row says that records are lost unless a person accepted their loss
+// Spec L10.
 func TestAPersonAcceptsALoss(t *testing.T) {
 	accept := func(m *model, epoch, slot uint64) {
 		m.judge.Apply(Change{Kind: LossAccepted, Loss: Loss{"s1", epoch, slot}})

@@ -19,8 +19,8 @@ func standing(cs []format.Chunk) (format.Footer, format.FooterWindow) {
 	return format.Footer(tail[:w.Len]), w
 }
 
-// Spec R16: A publish that loses the race replaces nothing: it reads the winner's trailer and
-// footer and commits what they describe, if that covers its first refs
+// Spec R16: A publish that loses the race replaces nothing: it reads the winner's trailer and footer and
+// commits what they describe, but only if that covers its first refs
 // Spec R18: If the winning upload ends inside a ref, nothing is committed and the job reports
 // corruption
 func TestCover(t *testing.T) {

@@ -101,7 +101,7 @@ func copied(a Assembly) (n int64) {
 // Spec C42: Outputs of 0, 1, 5 MiB − 1, 5 MiB, 5 GiB + 1 and 100 GiB: a valid part plan for each
 // (5 MiB minimum but for the last part, 10,000 parts, copy ranges within limits), small chunks
 // between large ones included.
-// Spec R9.
+// Spec R9, R11.
 func TestAssembleSizes(t *testing.T) {
 	tier.Long(t)
 	d := core.SpecDials()
@@ -188,8 +188,8 @@ func TestAssembleBorrows(t *testing.T) {
 //
 // Spec R9: An output of 5 MiB or more is one multipart upload. A smaller one is one PUT, as is any on
 // a store without such uploads
-// Spec R10: In a multipart upload the store itself copies runs of 5 MiB or more, except what fills up
-// the part before. The auditor reads them back
+// Spec R10: In a multipart upload the store itself copies what is left of a run after filling up the
+// part before, if that has 5 MiB or more. The auditor reads it back
 // Spec R11: The auditor downloads and uploads runs of chunks under 5 MiB; a settle rewrite downloads
 // chunks under 256 KiB through its cache
 func TestAssembleRuns(t *testing.T) {

@@ -37,8 +37,8 @@ func TestFold(t *testing.T) {
 	}
 }
 
-// Spec R2: Only an object's footer and the refs decide what is live: a chunk is live exactly if a
-// ref points to it
+// Spec R2: Only an object's footer and the metastore decide what is live: a chunk is live exactly if a
+// ref points to it and its stream is not deleted
 // Spec R45: A probe looks up each chunk's first record, and counts the chunk dead unless that ref
 // covers it in this object
 // Spec G7.

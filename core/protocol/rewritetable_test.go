@@ -43,7 +43,7 @@ func stepName(m *Rewrite, op *core.Op) string {
 // Spec C13: Complete applied, reply lost, retry answers NoSuchUpload. Success. The same answer
 // when the upload was aborted under it: failure, and it starts over. A 200 whose body is an error
 // is a failure.
-// Spec C11, G10, R3.
+// Spec C11, G10, R3, R26, F7.
 func TestRewriteTable(t *testing.T) {
 	table := map[string]map[string][]string{} // step → outcome → ends
 	for _, scene := range []string{"single", "multipart", "tail-fill", "adopted", "adopted multipart", "lost race", "aborted", "unsure", "shared meanwhile", "stale"} {
@@ -114,6 +114,7 @@ func tableCase(t *testing.T, scene string, k int, o core.Outcome) (step, end str
 	kind := core.KNone
 	for n := 0; !a.Over(); n++ {
 		e := a.Pending[0]
+		machinetest.CheckDeletesAreCompared(t, e.Op.Txn, "sched/orphan/")
 		rep := core.Reply{Outcome: o2}
 		if n == k {
 			step = stepName(m, &e.Op)

@@ -93,6 +93,7 @@ func TestARestoreWaitsForAStoreThatIsNotNamedAsLost(t *testing.T) {
 	}
 }
 
+// Spec L14.
 func TestALossNeedsAPerson(t *testing.T) {
 	for name, test := range map[string]struct {
 		lose func(c *cluster, id uint64)

@@ -29,8 +29,8 @@ func (w *world) pausePut(p *proc) {
 // C1, G5: a writer is paused before its PUT; its chain is settled; the PUT goes
 // through afterwards. It is not acknowledged, and nothing of it stays.
 //
-// Spec G5: A settled chain's writer is a zombie: every slot of the pipeline is fenced, fences go
-// last
+// Spec G5: A settled chain's writer is a zombie: every slot of the pipeline is fenced, and the fences
+// stay for a request lifetime after the cut
 // Spec G17: Late replicas and late fences: slots and garbage are deleted only after their requests
 // have expired. What lands even later is swept
 // Spec C1: A writer is paused before its slot PUT; the chain is settled and trimmed past that
@@ -66,6 +66,35 @@ func TestZombieWriter(t *testing.T) {
 		w.RunFor(20 * 60_000)
 		w.settled()
 		c.verify()
+	}
+}
+
+// The store admits a PUT in time, and finishes it only after the chain's fences have gone.
+//
+// Spec C1.
+func TestASlotThatLandsAfterItsFenceIsNotAcknowledged(t *testing.T) {
+	w := newWorld(t, 3, "a")
+	c, p, x := newClient(w), w.star("p1", "s1"), w.create("x")
+	c.mustOpen(p, x)
+	held := c.append(p, x)
+	w.pausePut(p)
+	w.expire("p1")
+	w.auditor("aud")
+	w.settled()
+	var slot core.Obj
+	for i := range p.Pending {
+		if op := &p.Pending[i].Op; op.Kind == core.KCreate {
+			slot, op.Until = op.Obj(), w.Now+60_000
+		}
+	}
+	if w.Object(slot) != "" {
+		t.Fatal("the fence is still there")
+	}
+	w.Tolerated = append(w.Tolerated, "the slot is above its cut") // until the sweep for late writes
+	p.Paused = false
+	w.Until("the slot lands", func() bool { return w.Object(slot) != "" })
+	if a := c.await(p, held); a.Outcome == Acked && a.Acks[0].Reason == None {
+		t.Errorf("acknowledged %+v", a)
 	}
 }
 
@@ -184,8 +213,9 @@ func TestOpenAfterTwoCrashes(t *testing.T) {
 // C19: an append after the tombstone is refused, never acknowledged; the other
 // streams of its slot are not held up.
 //
-// Spec C19: A writer commits after the tombstone. Refused, with an error that says the stream is
-// deleted, never an acknowledgement.
+// Spec C19: A writer commits after the tombstone. It is never acknowledged: the client is told that the
+// stream is not found, to ask again if the name has or gets a new stream, or, while etcd is full, that
+// the append is undecided.
 // Spec F10, G6.
 func TestAppendAfterTombstone(t *testing.T) {
 	w := newWorld(t, 11, "a")
@@ -574,8 +604,8 @@ func TestTwoSettlers(t *testing.T) {
 // nothing, however the policy came, and every stream with refs and a policy has
 // exactly one clock of that policy, whatever replies are lost.
 //
-// Spec RT1: A stream with an age limit gets its retention marker with its first ref, due when that
-// ref's last record expires
+// Spec RT1: A stream with an age limit gets its retention marker with its first ref, due when that ref's
+// last record expires, or is 400 days old
 // Spec RT14.
 func TestRetentionIsArmedAtTheBirthCommit(t *testing.T) {
 	for seed := range uint64(60) {
@@ -661,20 +691,23 @@ func TestRetentionIsArmedAtTheBirthCommit(t *testing.T) {
 //
 // Spec RT1.
 func TestRetentionFollowsRecordTime(t *testing.T) {
-	w := newWorld(t, 1, "a")
-	var cr Create
-	once(w, "create", creating(&cr, Spec{Bucket: "b", Name: "n", MaxAge: 1000}))
-	c, p := newClient(w), w.star("p1", "s1")
-	c.mustOpen(p, cr.ID)
-	old := w.Now - 400_000
-	w.Now = old // the records say so
-	c.append(p, cr.ID)
-	w.Now = old + 400_000
-	c.await(p, c.close(p))
-	ks := w.Keys("due/retention/")
-	want := keys.DueRetention(keys.ShardOfStream(cr.ID, w.Dials.Shards), old+1000, cr.ID)
-	if len(ks) != 1 || ks[0] != want {
-		t.Errorf("armed %v, want %s", ks, want)
+	const day = 86_400_000
+	for _, maxAge := range []core.Ms{1000, 10_000 * day} {
+		w := newWorld(t, 1, "a")
+		var cr Create
+		once(w, "create", creating(&cr, Spec{Bucket: "b", Name: "n", MaxAge: maxAge}))
+		c, p := newClient(w), w.star("p1", "s1")
+		c.mustOpen(p, cr.ID)
+		old := w.Now - 400_000
+		w.Now = old // the records say so
+		c.append(p, cr.ID)
+		w.Now = old + 400_000
+		c.await(p, c.close(p))
+		ks := w.Keys("due/retention/")
+		want := keys.DueRetention(keys.ShardOfStream(cr.ID, w.Dials.Shards), old+min(maxAge, 400*day-4*w.Dials.Skew), cr.ID)
+		if len(ks) != 1 || ks[0] != want {
+			t.Errorf("armed %v, want %s", ks, want)
+		}
 	}
 }
 

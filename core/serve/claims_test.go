@@ -157,7 +157,7 @@ func TestATakeOverReadsEachSlotOnce(t *testing.T) {
 	c.verify()
 }
 
-// Spec G6.
+// Spec G6, TD13.
 func TestCreateMany(t *testing.T) {
 	for _, how := range []machinetest.Fault{machinetest.NoFault, machinetest.ReplyLost, machinetest.Dropped} {
 		w := newWorld(t, 1)

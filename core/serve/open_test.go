@@ -11,8 +11,8 @@ import (
 
 // A descriptor that does not decode may be a tombstone: nothing is acknowledged for it.
 //
-// Spec F16: An append is acknowledged only when its streams' descriptors are known to be live, and
-// not where they do not decode
+// Spec F16: An append is acknowledged only when its streams are known to be live: a tombstone that does
+// not decode does not count as a live stream
 func TestADamagedDescriptorAcknowledgesNothing(t *testing.T) {
 	w := newWorld(t, 17, "a")
 	c := newClient(w)

@@ -273,6 +273,8 @@ func TestTrimsByCommand(t *testing.T) {
 
 // Timestamps are the client's, but never fall. Record times are the star's, whatever a client
 // says: retention would delete a record of 1970 at once.
+//
+// Spec R81.
 func TestTimestamps(t *testing.T) {
 	w, c, p, x := ledStream(t, 3)
 	for _, s := range []struct{ first, last, before, from, to uint64 }{

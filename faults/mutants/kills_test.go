@@ -29,12 +29,12 @@ var (
 // Every mutant is killed by each check that it names. For seeds, kills.txt says which one
 // does it, so that one run is enough. A stale seed costs a search.
 //
-// Spec I17: Every mutant is killed by the seed, model, script or test that it names. `nova sim
-// mutants` demands a kill by the named law on each range of seeds
+// Spec I17: Every mutant is killed by the model, script or test that it names, or by its recorded seed
+// or one that a search finds. `nova sim mutants` demands a kill by the named law on each range of seeds
 // Spec I20: What a client is told is compared with what is stored: seeds kill the mutants
 // `trim-is-told-and-not-done`, `policy-is-told-and-not-set`, `read-plans-nothing` and
 // `read-claims-bytes-that-never-came`
-// Spec F3, F4, F9, F10, G11, G21, L8, L10, L11, L13, L14.
+// Spec F3, F4, F9, F10, G11, G21, L8, L10, L11, L13, L14, C1.
 func TestPlantedAreKilled(t *testing.T) {
 	tier.Mutants(t)
 	if testing.Short() {

@@ -14,8 +14,8 @@ import (
 
 // What is refused does not reach the store.
 //
-// Spec A4: At the object cache readers read, auditors delete as well, and nobody writes; and
-// nobody reaches anything but the cluster's own objects
+// Spec A4: At the object cache readers read, auditors delete as well, and nobody writes. Nobody reaches
+// another bucket or, with `--cluster`, another cluster's objects
 func TestRights(t *testing.T) {
 	g := newRig(t, func(c *Config) {
 		c.Prefix = "ours/"

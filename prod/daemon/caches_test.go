@@ -43,8 +43,8 @@ func readAll(t *testing.T, r io.ReadCloser) string {
 // With an object cache, what an auditor's stores delete leaves no copy there; when
 // the cache has gone, it is deleted all the same.
 //
-// Spec R82: A settle rewrite never reads through the shared object caches, only through its own
-// cache
+// Spec R82: A settle rewrite never reads through the shared object caches: it reads from the store, or
+// through its own cache
 // Spec R79, R80.
 func TestDeletesGoThroughTheCaches(t *testing.T) { synctest.Test(t, testDeletesGoThroughTheCaches) }
 func testDeletesGoThroughTheCaches(t *testing.T) {

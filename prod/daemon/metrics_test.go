@@ -116,8 +116,8 @@ func testQueueMetrics(t *testing.T) {
 	var ws []core.Write
 	put := func(key, val string) { ws = append(ws, core.Put(key, val)) }
 	now := WallClock()
-	for i := range 3 {
-		put(keys.DueReap(i%c.Dials.Shards, now-core.Ms(100_000*(i+1)), "data/b/x"), format.ReapMarker{}.Encode())
+	for i, overdue := range []core.Ms{100_000, 300_000, 200_000} {
+		put(keys.DueReap(i%c.Dials.Shards, now-overdue, "data/b/x"), format.ReapMarker{}.Encode())
 	}
 	put(keys.DueReap(0, now+100_000, "data/b/y"), format.ReapMarker{}.Encode())
 	put(keys.SchedDenorm(0, now-5000, "s", 1, 0), "")

@@ -12,7 +12,7 @@ import (
 // OR7: a reclaimed orphan is in the log under the specification's words; what an
 // operator has to look at is there too; what is only counted is not.
 //
-// Spec OR7, C25.
+// Spec OR7, C25, R18.
 func TestWhatIsSaid(t *testing.T) {
 	var out bytes.Buffer
 	tally := &Tally{}

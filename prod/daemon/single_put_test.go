@@ -11,6 +11,7 @@ import (
 	"nova/prod/s3store"
 )
 
+// Spec R9, G12.
 func TestAStoreWithoutMultipartUploadsNeedsNoFlag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stores := memstores.Start(t, DefaultDials())

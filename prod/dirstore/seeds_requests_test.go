@@ -41,6 +41,8 @@ func TestSeedsOfPowerCuts(t *testing.T) {
 
 // One request follows another, good or bad, while system calls fail, the disk fills, the clock jumps and the server
 // restarts. Each gets the answer of a map, or Unknown after a fault. The reserve and the ballast follow the disk.
+//
+// Spec G3.
 func TestSeedsOfRequests(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &requestSeed{Case: c, disk: memfs.New(steptest.Pick[int64](c, "disk", 700<<20, 700<<20, 2<<30)), files: map[string]string{}}

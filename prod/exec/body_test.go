@@ -251,7 +251,8 @@ func budgetSettles(t *testing.T) {
 	}
 }
 
-// Spec R13: The bytes that the auditor fetches count against its byte budget, and copies inside the store do not
+// Spec R13: With `--rewrite-mib-per-second`, the chunks that the auditor fetches count against that
+// budget, and copies inside the store do not
 // Spec L7.
 func TestByteBudget(t *testing.T) { synctest.Test(t, testByteBudget) }
 

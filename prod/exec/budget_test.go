@@ -49,7 +49,7 @@ func newCountedBudget() (b *Budget, taken func() int64) {
 // a copy inside the store. The request budget is charged for every write, and for a read
 // of a source only if it goes to the store.
 //
-// Spec R13, R14, RC7, GC6.
+// Spec R13, R14, RC7, GC6, R10.
 func TestWhatBudgetsAreChargedFor(t *testing.T) { synctest.Test(t, testWhatBudgetsAreChargedFor) }
 
 func testWhatBudgetsAreChargedFor(t *testing.T) {

@@ -71,7 +71,8 @@ func TestRunGathersGets(t *testing.T) {
 	}
 }
 
-// Spec RC7: One request deletes up to 1,000 objects of a class, and counts once against the budget
+// Spec RC7: Where the store can, one request deletes up to 1,000 objects. It counts once against the
+// request budget, and each object against `--deletes-per-second`
 // Spec RC8: Collected deletes are sent when there are enough for a request, or 5 ms after the first
 // Spec C39.
 func TestRunGathersDeletes(t *testing.T) { synctest.Test(t, testRunGathersDeletes) }

@@ -77,6 +77,7 @@ func runJoined(t *testing.T, m *strictMeta, life time.Duration, ops []core.Op) [
 	return replies
 }
 
+// Spec C35.
 func TestEachJoinedTransactionHasItsOwnOutcome(t *testing.T) {
 	ops := []core.Op{core.Txn(core.IfMissing("changed"), core.Put("0", "v")), core.Txn(core.Del("1"))}
 	for i := 2; i < 300; i++ {

@@ -195,6 +195,26 @@ func TestReadersShareMemory(t *testing.T) {
 	}
 }
 
+// Spec H4.
+func TestAReaderThatTakesNothingGivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pool := budget.NewPool(1 << 20)
+		s := serveOverPipes(t, front.Config{Service: serviceWith(t, "x"), Memory: front.Memory{Answers: pool}})
+		s.appends("x", strings.Repeat("x", 1<<20-8))
+		const path = "/streams/x/records?seq_num=0"
+		s.send("GET", path, "", "Accept", "text/event-stream", "Accept-Encoding", "identity")
+		time.Sleep(10 * budget.Patience)
+		if held := pool.UsedBytes(); held < 1<<19 {
+			t.Errorf("nobody else needs memory, and the reader holds only %d bytes", held)
+		}
+		s.does("GET", path, "", 200, `"body"`, "Accept-Encoding", "identity")
+		synctest.Wait()
+		if held := pool.UsedBytes(); held != 0 {
+			t.Errorf("another read has needed the memory, and the reader still holds %d bytes", held)
+		}
+	})
+}
+
 // Whoever has caught up gets all that follows, even if a trim comes after it at once.
 func TestATrimTakesNothingFromFollowers(t *testing.T) {
 	t.Parallel()

@@ -173,6 +173,8 @@ func TestProbeCopiesOutOfALargeObjectOnce(t *testing.T) {
 
 // The answer that is kept may be out of date: the first part that is refused corrects it
 // for the process.
+//
+// Spec R10.
 func TestACopyThatTheServerLacksIsTheLast(t *testing.T) {
 	s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) { problem(w, r, 501, "NotImplemented") })
 	if !s.Copies("st") {
@@ -197,7 +199,7 @@ func TestProbeSeesVersionsInTheAnswerToAPut(t *testing.T) {
 	}
 }
 
-// Spec B8: A bucket is refused whose lifecycle rules expire or archive live objects, unless
+// Spec B8: A bucket is refused whose lifecycle rules expire live objects, or on S3 archive them, unless
 // `--s3-allow-unsafe-lifecycle` is given. Unreadable rules cause only a warning, and Azure's are never
 // read
 func TestProbeReadsLifecycleRules(t *testing.T) {

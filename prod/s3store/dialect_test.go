@@ -57,8 +57,8 @@ func put(t *testing.T, s *s3store.Store, key, val string) {
 
 // Stores that the probe must refuse, and what it must name (G12, C40).
 //
-// Spec G12: A store that does not honour conditions: probed at the start and refused, naming what
-// is missing
+// Spec G12: A store that does not honour conditions on a PUT is refused at the start, naming what is
+// missing. If only its multipart uploads fail the probe, Nova does without them
 // Spec C40: A server that ignores If-None-Match; one that answers 501: refused at the start,
 // naming what is missing.
 func TestProbeRefuses(t *testing.T) {

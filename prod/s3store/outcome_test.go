@@ -74,7 +74,7 @@ const (
 
 // Every kind of answer × every operation (C5, C10 to C13, C39, C41).
 //
-// Spec C5, C41, C13.
+// Spec C5, C41, C13, G10.
 func TestOutcomes(t *testing.T) {
 	table := []struct {
 		status int

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -57,8 +58,17 @@ func storeAt(t *testing.T, c Config) *Store {
 
 // Over TLS as well, a connection first shows the cluster's object; and the server its
 // certificate.
+//
+// Spec B4.
 func TestTheGuardOverTLS(t *testing.T) {
-	srv := httptest.NewUnstartedServer(ownersBucket(t))
+	bucket := ownersBucket(t)
+	var asked atomic.Bool
+	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !asked.Swap(true) && !strings.HasSuffix(r.URL.Path, "/nova/cluster") {
+			t.Errorf("the first request is for %s, want the cluster's object", r.URL.Path)
+		}
+		bucket.ServeHTTP(w, r)
+	}))
 	srv.EnableHTTP2 = true
 	srv.StartTLS()
 	defer srv.Close()

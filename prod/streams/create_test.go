@@ -49,6 +49,13 @@ func testCreatesThatShareABasinFollowItsChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	f.create(s, "own", s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: 77}})
+	for name, age := range map[string]uint64{"own": 77, "1/0": 1001} { // Neither follows the current default.
+		c, err := other.StreamConfig(t.Context(), front.Address{Basin: basinName, Stream: name})
+		if err != nil || c.RetentionPolicy.AgeSecs != age {
+			t.Errorf("%s has %+v, want the age %d: %v", name, c.RetentionPolicy, age, err)
+		}
+	}
 	if err := other.DeleteBasin(t.Context(), basinName); err != nil {
 		t.Fatal(err)
 	}

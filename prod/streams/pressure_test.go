@@ -107,6 +107,8 @@ func testAppendsDoNotQueueBehindSlowLookups(t *testing.T) {
 
 // A reader without a leader sees a slot before its append is answered. So an append that finds its
 // stream deleted must not be told that it had no effect while there may be such readers.
+//
+// Spec C19.
 func TestAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
 	synctest.Test(t, testAnAppendThatMeetsADeletionWhileEtcdIsFull)
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/testkit/memstores"
+	"nova/prod/daemon"
 	"nova/prod/s3store"
 )
 
@@ -33,4 +35,39 @@ func TestAServerWaitsForABucketThatIsAway(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Spec B9.
+func TestAServerServesOnceItsBucketIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stores, log := memstores.Start(t, core.SpecDials()), slog.New(slog.DiscardHandler)
+		cfg := daemon.Config{Meta: stores.Meta, S3: stores.S3, Buckets: stores.Buckets, Dials: stores.Dials, Log: log, Unprobed: true}
+		if _, err := daemon.Init(t.Context(), cfg, daemon.InitOptions{Name: "test"}); err != nil {
+			t.Fatal(err)
+		}
+		back := time.Now().Add(5 * time.Minute)
+		cfg.S3.URL, _ = stores.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if time.Now().Before(back) {
+				w.WriteHeader(http.StatusServiceUnavailable)
+				return
+			}
+			stores.S3Handler.ServeHTTP(w, r)
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		var served time.Time
+		s := Server{
+			Log:     log,
+			Unready: func(string) {},
+			Connect: func(context.Context) (Connection, error) { return Connection{Config: cfg, Close: func() {}}, nil },
+			Serve: func(context.Context, *daemon.Cluster) error {
+				served = time.Now()
+				cancel()
+				return nil
+			},
+		}
+		if err := s.Run(ctx); served.Before(back) {
+			t.Errorf("the bucket is back at %v; the server serves at %v, and ends with %v", back, served, err)
+		}
+	})
 }

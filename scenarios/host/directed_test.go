@@ -212,8 +212,8 @@ func TestCountingDoesNotWaitForEtcd(t *testing.T) {
 // Two clients are connected when a star is told to end: one has sent nothing yet, the other
 // is silent half-way through an append.
 //
-// Spec H1: Silent clients delay a star's orderly end by less than three seconds, and whoever appends
-// is told which records are in
+// Spec H1: Clients that send nothing delay a star's orderly end by less than three seconds, and readers
+// that take nothing by less than five. Whoever appends is told which records are in
 func TestSilentClientsDoNotHoldUpTheEnd(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
@@ -248,6 +248,39 @@ func TestSilentClientsDoNotHoldUpTheEnd(t *testing.T) {
 		}
 		_ = idle.Close()
 		_ = silent.Close()
+		u.done()
+		return r.end(nil)
+	})
+}
+
+// Spec H1.
+func TestAReaderThatTakesNothingDoesNotHoldUpTheEnd(t *testing.T) {
+	tier.Computing(t)
+	bubble(t, 1, func(l Life) Report {
+		ctx := context.Background()
+		l.shape.socketBuffer = 64 << 10
+		r := l.begin()
+		u, s := r.caller(), &stream{number: 0, class: core.Standard}
+		u.create(ctx, s)
+		record := strings.Repeat("x", 300<<10) // more than a connection buffers
+		if _, err := u.c.Stream(basin, s.name()).Append(ctx, batch(record)); err != nil {
+			t.Fatal(err)
+		}
+		reader, err := u.at.dial(ctx, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = fmt.Fprintf(reader, "GET /v1/streams/%s/records?seq_num=0 HTTP/1.1\r\nHost: star\r\nS2-Basin: %s\r\nAccept: text/event-stream\r\n\r\n", s.name(), basin)
+		time.Sleep(time.Second)
+		began := time.Now()
+		r.serving.end()
+		if took := time.Since(began); took >= 5*time.Second {
+			t.Errorf("the stars took %v to end", took)
+		}
+		if got, _ := io.ReadAll(reader); !strings.Contains(string(got), "xxx") || strings.HasSuffix(string(got), "\r\n0\r\n\r\n") {
+			t.Errorf("the answer should have begun, and lack its last chunk: %d bytes, %.200q", len(got), got)
+		}
+		_ = reader.Close()
 		u.done()
 		return r.end(nil)
 	})

@@ -49,6 +49,27 @@ func TestCrashTable(t *testing.T) {
 	}
 }
 
+// The plans of TestCrashTable have other faults, which cut at the rows too. Here the aim is the only one.
+//
+// Spec I1.
+func TestAnAimAloneCutsAtItsRow(t *testing.T) {
+	tier.Long(t)
+	at, err := faults.ParseAim(faults.Table[0].Name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cuts := func(seed uint64, aim faults.Aim) int64 {
+		plan := faults.Plan{Aims: [2]faults.Aim{aim}}
+		return sim.Run(sim.Config{Seed: seed, Plan: &plan, Effects: 6000, Scene: clients.Nova, NoBackups: true}).Count.TableRows[0]
+	}
+	for seed := range uint64(20) {
+		if cuts(seed, at) > 0 && cuts(seed, faults.Aim{}) == 0 {
+			return
+		}
+	}
+	t.Error("no seed is cut there only with the aim")
+}
+
 // A run that has passed a crash point without a cut is cut there if it is made again with an aim, on
 // the side of the aim.
 func TestScoutsLeadBack(t *testing.T) {

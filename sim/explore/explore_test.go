@@ -5,6 +5,7 @@ import (
 	"fmt"
 	goformat "go/format"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"reflect"
 	"runtime/debug"
@@ -249,6 +250,7 @@ func TestWorldsCoverTheDutiesAndTheCrashTable(t *testing.T) {
 // Spec I6: Random, PCT, guided and exhaustive strategies on the same machines; a table of bugs and
 // strategies with intervals
 func TestStrategiesFind(t *testing.T) {
+	byEffects := map[int64]Strategy{}
 	for s := range Exhaustive {
 		w := reapTwo()
 		w.Actors[1] = hastyAuditor()
@@ -259,8 +261,26 @@ func TestStrategiesFind(t *testing.T) {
 		if again := Walk(w, WalkOptions{Strategy: s, Seed: 1, Runs: 20_000}); again.Runs != r.Runs || !reflect.DeepEqual(again.Trace, r.Trace) {
 			t.Errorf("%s: the same seed takes %d walks, and %d", s, r.Runs, again.Runs)
 		}
-		if sound := Walk(reapReader(), WalkOptions{Strategy: s, Seed: 1, Runs: 500}); sound.Breach != nil || sound.Effects < 5000 {
+		sound := Walk(reapReader(), WalkOptions{Strategy: s, Seed: 1, Runs: 500})
+		if sound.Breach != nil || sound.Effects < 5000 {
 			t.Errorf("%s, without the bug: %s", s, sound)
+		}
+		if other, same := byEffects[sound.Effects]; same {
+			t.Errorf("%s walks as %s does: %s", s, other, sound)
+		}
+		byEffects[sound.Effects] = s
+	}
+}
+
+// Spec I6.
+func TestPCTMovesTheProcessOfTheHighestPriority(t *testing.T) {
+	const change = 20
+	g := walker{options: WalkOptions{Strategy: PCT}, rng: rand.New(rand.NewPCG(1, 1)), priorityChanges: []int{change}}
+	g.priority[0], g.priority[1] = 100, 101
+	for step := range 2 * change {
+		g.ordinary = []move{{proc: 0}, {proc: 1}}
+		if m := g.choose(step); (m.proc == 1) != (step <= change) {
+			t.Fatalf("step %d moves process %d; process 1 leads until step %d", step, m.proc, change)
 		}
 	}
 }

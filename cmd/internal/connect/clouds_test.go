@@ -2,11 +2,17 @@ package connect
 
 import (
 	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
 
+	"nova/cmd/internal/cmdio"
+	"nova/core"
 	"nova/prod/overview"
 )
 
@@ -45,5 +51,19 @@ func TestPricesAreTheProvidersUnlessGiven(t *testing.T) {
 		if got := *parsedCluster(t, "--standard-bucket "+flags).shownPrices(); got != want {
 			t.Errorf("%s: %v, want %v", flags, got, want)
 		}
+	}
+}
+
+// Spec R79.
+func TestTheFlagOfObjectCachesReachesTheCluster(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "key")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	c := parsedCluster(t, "--standard-bucket a --s3 "+server.URL+" --object-cache-instances "+server.URL)
+	c.WithoutEtcd = true
+	cfg, _, err := c.Config(t.Context(), &cmdio.Call{}, core.SpecDials(), slog.New(slog.DiscardHandler))
+	if err != nil || !slices.Equal(cfg.Caches, []string{server.URL}) {
+		t.Errorf("the caches are %v, want %s: %v", cfg.Caches, server.URL, err)
 	}
 }

@@ -68,6 +68,8 @@ func TestRatesOfAChain(t *testing.T) {
 }
 
 // Each upload waits longer than its write lease, and all together longer than the orphan grace.
+//
+// Spec R13, GC6, L7.
 func TestALowByteBudgetOnlySlowsRewrites(t *testing.T) {
 	tier.Computing(t)
 	synctest.Test(t, func(t *testing.T) {
