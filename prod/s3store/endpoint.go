@@ -198,16 +198,6 @@ func (e *Endpoint) clientOver(t http.RoundTripper) *http.Client {
 
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// dialTCP makes a connection that is reset when it is closed, or its process dies. Otherwise the
-// kernel would go on delivering an abandoned write for minutes.
-func dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 15 * time.Second}).DialContext(ctx, network, address)
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // It fails only on a broken connection.
-	}
-	return conn, err
-}
-
 // newTransport keeps as many idle connections as the driver has requests abreast.
 // They are dropped early: a mutation sent on a connection that the server has just
 // closed is an outcome that nobody knows. It uses no proxy.
