@@ -20,7 +20,7 @@ func Dials() core.Dials {
 	// The leader serves what is not absorbed, so a star can give the metastore a fifth of the writes.
 	d.AbsorbEvery, d.SettleBatch = 5000, 256
 	// A part has one connection, so a single stream needs several in flight, and two fit an uplink's first window.
-	d.PartMax, d.PartWidth = 16<<20, 8
+	d.PartMax, d.PartWidth = 16<<20, 16
 	return d
 }
 

@@ -8,7 +8,7 @@ import (
 
 const (
 	// runsAhead is how many ranged reads a body has open beside the one that it is reading.
-	runsAhead = 8
+	runsAhead = 16
 	// connectionBuffer is about the most that a connection receives of an answer that nobody reads.
 	connectionBuffer = 4 << 20
 )
@@ -80,14 +80,14 @@ func (a *bodyReader) takeAhead() (aheadRead, error) {
 }
 
 // beginDirectRead makes a ranged read the source of a run. The body yields to appends once for every
-// runsAhead of them: with a pause for each, a long upload would run out of time.
+// eight of them: with a pause for each, a long upload would run out of time.
 func (a *bodyReader) beginDirectRead(run pieceRun, r *replicaReader) {
 	a.directRead, a.directEnd, a.reader = r, run.end, r
 	if a.body.buffered { // No request waits for it, so each read has its own time.
 		a.deadline.Reset(a.driver.fetchTimeout(run.bytes))
 	}
 	a.directReads++
-	if a.directReads%runsAhead == 0 {
+	if a.directReads%8 == 0 {
 		a.driver.pause(a.ctx)
 	}
 	a.readAhead(run.end)

@@ -11,7 +11,7 @@ import (
 
 // The slots exceed the cache, and their streams are rewritten one after the other.
 func TestEachByteIsFetchedOnce(t *testing.T) {
-	const large, slots, cache = 4 << 10, 72, 160 << 10
+	const large, slots, cache = 4 << 10, 96, 288 << 10
 	for _, c := range []struct {
 		name        string
 		chunkBytes  []int
@@ -21,7 +21,7 @@ func TestEachByteIsFetchedOnce(t *testing.T) {
 	}{
 		{"large chunks are read ahead", []int{large, large}, cache, 0, 0, 2 * slots / runsAhead * roundTrip},
 		{"without room they are read in turn", []int{large, large}, large, 0, 2 * slots * roundTrip, 2 * slots * roundTrip},
-		{"they yield to appends", []int{large}, cache, time.Second, slots / runsAhead * time.Second / 2, 10 * time.Second},
+		{"they yield to appends", []int{large}, cache, time.Second, slots / 8 * time.Second / 2, (slots/8 + 1) * time.Second},
 		{"small chunks share a fetch", []int{large - 1, large - 1}, cache, 0, 0, slots * roundTrip},
 	} {
 		t.Run(c.name, func(t *testing.T) {
