@@ -217,9 +217,13 @@ func (t *target) verify(ctx context.Context, named format.Cluster, o VerifyOptio
 	if n := len(losses.Keys); n > 0 {
 		problem("it lacks records of %s, such as those in %s", human.Count(n, "stream"), losses.Keys[0])
 	}
-	if v.OK = len(v.Problems) == 0; len(damaged) > 0 && !t.needsFullCheck(whole) {
+	v.OK = len(v.Problems) == 0
+	// The start of a cluster reads no copy back, however small, so it learns of new damage only by this object.
+	isNew := slices.ContainsFunc(damaged, func(key string) bool { return !slices.Contains(t.state.Damaged, key) })
+	mayBeMissed := isNew || (len(damaged) > 0 && !t.needsFullCheck(whole))
+	if mayBeMissed && !mirror.Has(t.signs, mirror.SuspectPrefix) {
 		if _, err := t.create(ctx, mirror.SuspectPrefix+s3store.NewID(), ""); err != nil {
-			problem("the damage cannot be recorded, so the next run may miss it: %v", err)
+			problem("the damage cannot be recorded, so the next run or start may miss it: %v", err)
 		}
 	}
 	return v, nil

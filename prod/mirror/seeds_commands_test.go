@@ -72,6 +72,7 @@ type command struct {
 	interrupt context.CancelFunc
 	event, of string
 	isStopped bool // the source's server
+	onStart   func()
 	left      atomic.Int64
 }
 
@@ -105,6 +106,8 @@ func (c *command) call(ctx context.Context, name string, effect func() core.Repl
 		return reply, steptest.ErrFault
 	case left == 0 && c.event == "an interrupt":
 		c.interrupt()
+	case left == 0 && c.event == "a start":
+		c.Locked(c.onStart)
 	case left == 0 && c.event == "a cut":
 		c.Locked(func() {
 			c.source.Objects[folder+keys.Slot("idle", 2, 0)] = c.server.written[folder+slotKey(0)]

@@ -17,11 +17,12 @@ import (
 )
 
 // Runs are interrupted at any write or delete, some have a clock that is ahead, and their marks reach the target
-// at any later time. The target then loses its state. The next run must still find that the copy is of this source.
+// at any later time. The target may then lose its state. The next run must still find that the copy is of this source.
 func TestSeedsOfLateMarks(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c)
 		var marks []string
+		unnamed := 0 // A run that ends while it replaces the state may leave a mark that no state names.
 		for i := range 2 + c.Below("runs", 4) {
 			s.server.writeSlot()
 			s.ahead = steptest.Pick(c, "its clock is ahead by", 0, 0, time.Hour)
@@ -31,10 +32,20 @@ func TestSeedsOfLateMarks(t *testing.T) {
 					marks = append(marks, key)
 				}
 				requests--
+				if i > 0 && requests == -1 && strings.HasPrefix(key, folder+mirror.StatesPrefix) {
+					unnamed++
+				}
 				return i > 0 && requests < 0
 			})
+			s.checkLastMark(marks)
+			s.expectMarks(3 + unnamed)
 		}
 		s.ahead = 0
+		if steptest.Pick(c, "keeps its state", false, false, false, true) {
+			s.checkAtRest()
+			s.expectMarks(1 + unnamed)
+			return
+		}
 		s.target.Objects[steptest.Pick(c, "late mark", marks...)] = ""
 		deleteUnder(s.target.Objects, mirror.StatesPrefix)
 		s.checkAtRest()
@@ -79,25 +90,28 @@ func TestSeedsOfLossesDuringRuns(t *testing.T) {
 	}))
 }
 
-func TestSeedsOfInterruptedRuns(t *testing.T) {
-	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
-		s := newSeed(c)
-		expectMarks := func(most int) {
-			marks := maps.Clone(s.source.Objects)
-			maps.DeleteFunc(marks, func(key, _ string) bool { return !strings.HasPrefix(key, folder+mirror.RunsPrefix) })
-			if len(marks) > most {
-				c.Fatalf("the source has more than %d marks: %q", most, marks)
-			}
+// checkLastMark requires that the source has each mark that is the target's last, or would be if it arrived now.
+func (s *seed) checkLastMark(sent []string) {
+	rank := func(key string) core.Ms { return mirror.Run(strings.TrimPrefix(key, folder+mirror.RunsPrefix)).Rank() }
+	var last core.Ms
+	for _, key := range sent {
+		if _, arrived := s.target.Objects[key]; arrived {
+			last = max(last, rank(key))
 		}
-		for range 6 {
-			s.server.writeSlot()
-			at := steptest.Pick(c, "interrupted at", keys.SlotsPrefix, mirror.RunsPrefix, "nothing")
-			s.copyUntil(func(key string) bool { return strings.HasPrefix(key, folder+at) })
-			expectMarks(3)
+	}
+	for _, key := range sent {
+		if _, kept := s.source.Objects[key]; !kept && rank(key) >= last {
+			s.Fatal("the source must keep a mark until the target has a later one")
 		}
-		s.checkAtRest()
-		expectMarks(1)
-	}))
+	}
+}
+
+func (s *seed) expectMarks(most int) {
+	marks := maps.Clone(s.source.Objects)
+	maps.DeleteFunc(marks, func(key, _ string) bool { return !strings.HasPrefix(key, folder+mirror.RunsPrefix) })
+	if len(marks) > most {
+		s.Fatalf("the source must keep at most %d marks, and has %d", most, len(marks))
+	}
 }
 
 // copyUntil runs a copy, and interrupts it before the first write or delete in the target for which stops returns true.

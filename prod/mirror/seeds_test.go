@@ -25,8 +25,14 @@ import (
 // A source in use is copied to a directory again and again, while runs are interrupted, the target fills up, and
 // objects are damaged on both sides. From the first success on, the target restores all that preceded the last.
 func TestSeedsOfCopies(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c)
+		s.options = Options{
+			SameDisk: steptest.Pick(c, "same disk", false, true), Volatile: steptest.Pick(c, "volatile", false, true),
+			Flags: steptest.Pick(c, "flags", "", "--data data"), Limits: s.limits, Log: quiet,
+		}
+		steptest.Options(coverage, c, &s.options, "AcceptLoss", "PageKeys") // Each run draws the first, and only buckets have pages.
 		c.Pauses(12, time.Millisecond, 8*time.Millisecond, 30*time.Millisecond, 100*time.Millisecond, 5*time.Second)
 		c.Step("copy", 5, s.startCopy)
 		c.Step("write a slot", 3, s.server.writeSlot)
@@ -50,6 +56,7 @@ type seed struct {
 	*steptest.Case
 	server         modelServer
 	source, target *memstores.Directory
+	options        Options
 	limits         Limits
 	ahead          time.Duration // the clock of the next run
 	running        bool
@@ -94,7 +101,13 @@ func (s *seed) copy(ctx context.Context, acceptLoss bool) (Result, error) {
 	to := Target{Place: "directory /target"}
 	to.Open = func(context.Context) (s3store.Config, error) { return s3store.Config{Backend: s.target}, nil }
 	from := Source{Config: s3store.Config{Backend: s.source}, Store: "source"}
-	return Run(ctx, from, to, Options{AcceptLoss: acceptLoss, Limits: s.limits, Log: quiet, clockAhead: core.Ms(s.ahead.Milliseconds())})
+	o := s.options
+	o.AcceptLoss, o.Limits, o.Log, o.clockAhead = acceptLoss, s.limits, quiet, core.Ms(s.ahead.Milliseconds())
+	r, err := Run(ctx, from, to, o)
+	if err == nil && (r.SameDisk != o.SameDisk || r.Volatile != o.Volatile || r.StoppedIn != "" || r.Began > now()+o.clockAhead) {
+		s.Errorf("a run must not report its copy as safer or newer than it is: %+v", r)
+	}
+	return r, err
 }
 
 func (s *seed) verify(d *memstores.Directory) (Verdict, error) {
