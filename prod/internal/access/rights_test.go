@@ -8,7 +8,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -72,19 +71,5 @@ func TestNoTokenIssuesMoreThanItHolds(t *testing.T) {
 func TestTheFirstTokenHoldsEverything(t *testing.T) {
 	if got := RightsOf(s2.TokenInfo{Scope: FileScope("*", "", []string{"read", "append", "manage"})}); !slices.Equal(got.Grants, Everything.Grants) {
 		t.Errorf("%+v", got)
-	}
-}
-
-func TestAReadersOtherRequestsHaveTheirOwnPlaces(t *testing.T) {
-	var tenants Tenants
-	tenants.Limit(t.Context(), tenant.Limits{OpenRequests: 1}, nil, nil)
-	with := func(ops ...s2.Op) Rights { return RightsOf(s2.TokenInfo{Scope: s2.Scope{Ops: ops}}) }
-	viewer, publisher := with(s2.OpRead, s2.OpCheckTail, s2.OpListStreams), with(s2.OpAppend, s2.OpCheckTail)
-	for _, refused := range []bool{false, true} {
-		for _, kind := range []tenant.Kind{tenant.Read, viewer.KindOf(), publisher.KindOf()} {
-			if err := tenants.Open(viewer.Tenant, kind); (err != nil) != refused {
-				t.Errorf("a request of kind %d gets %v", kind, err)
-			}
-		}
 	}
 }

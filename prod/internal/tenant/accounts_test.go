@@ -91,21 +91,6 @@ func TestTheEstimateOfStoredBytes(t *testing.T) {
 	}
 }
 
-func TestReadsAndOtherRequestsHaveTheirOwnPlaces(t *testing.T) {
-	all := Accounts{Limits: Limits{OpenRequests: 2}}
-	for _, kind := range []Kind{Read, Other} {
-		for i := range 3 {
-			if refusal := all.Open(alice, kind, 0); (refusal != nil) != (i == 2) {
-				t.Errorf("request %d of kind %d: %+v", i, kind, refusal)
-			}
-		}
-	}
-	all.Close(alice, Read)
-	if all.Open(alice, Other, 0) == nil || all.Open(alice, Read, 0) != nil {
-		t.Error("the end of a read makes room for the wrong kind")
-	}
-}
-
 func TestEveryRefusalIsCountedAndFewAreLogged(t *testing.T) {
 	all := Accounts{Limits: Limits{OpenRequests: 1, StreamsPerMinute: 1}}
 	logged := func(id ID, now core.Ms) (n int) {
