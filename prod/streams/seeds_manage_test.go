@@ -13,6 +13,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/internal/testkit/steptest"
 	"nova/prod/s2"
 )
@@ -311,20 +312,25 @@ func (s *seed) deleteStream() {
 	}
 }
 
-func (s *seed) list() {
+func (s *seed) list() { s.listOf(steptest.Pick(s.Case, "of", "streams", "basins", "access-tokens")) }
+
+func (s *seed) listOf(kind string) {
 	b, _ := s.current()
 	l := s2.List{Prefix: steptest.Pick(s.Case, "prefix", "", "", "a", "t"), Limit: steptest.Pick(s.Case, "limit", 9, 1, 2)}
 	l.StartAfter = steptest.Pick(s.Case, "after", "", "", "a", "t0", basinName)
-	kind := steptest.Pick(s.Case, "of", "streams", "basins", "access-tokens")
-	if s.either("starts before the prefix") { // The other names lie between the two.
+	if s.rarely("starts before the prefix") { // The other names lie between the two.
 		l.StartAfter, l.Prefix = "0", map[string]string{"streams": "c", "basins": "test-o", "access-tokens": "t1"}[kind]
 		l.Limit = 1
 	}
 	q, op := s.ask("GET", "/"+kind+"?"+l.Query().Encode(), ""), s2.Op("list-"+kind)
 	q.needs("", "", op)
 	names, shows := maps.Keys(s.tokens), func(id string) bool { return s.tokens[id].valid }
+	var absorbed map[string]uint64 // nil: no tails are asked for
 	switch kind {
 	case "streams":
+		if !s.rarely("without tails") && s.apply(core.Get(keys.Name(s.at.Basin, "zz"))).Rev == 0 { // See damage.
+			q.target, absorbed = q.target+"&tails=true", s.absorbed()
+		}
 		q.needs(s.at.Basin, "", op)
 		refused := q.refused
 		q.needsBasin(b)
@@ -342,6 +348,7 @@ func (s *seed) list() {
 	want := slices.DeleteFunc(slices.Sorted(names), func(n string) bool {
 		return !shows(n) || n <= l.StartAfter || !strings.HasPrefix(n, l.Prefix)
 	})
+	body := q.answer.Body.Bytes()
 	type entries []struct{ Name, ID string }
 	page := answers[struct {
 		Streams, Basins entries
@@ -350,9 +357,14 @@ func (s *seed) list() {
 	}](q)[0]
 	var got []string
 	for _, e := range slices.Concat(page.Streams, page.Basins, page.Tokens) {
-		got = append(got, e.Name+e.ID)
+		got = append(got, cmp.Or(e.Name, e.ID))
 	}
 	if !slices.Equal(got, want[:min(len(want), l.Limit)]) || len(want) != l.Limit && page.More != (len(want) > l.Limit) {
 		s.Fatalf("the list is %q, more: %v; the model has %q", got, page.More, want)
+	}
+	if absorbed != nil {
+		var tails s2.TailList
+		must(s, json.Unmarshal(body, &tails))
+		q.checkTails(tails, l.Prefix, absorbed)
 	}
 }

@@ -234,6 +234,10 @@ func (s *seed) askOld(method, path, body string) *question {
 	q, query := s.ask(method, path, body), url.Values{"bucket": {s.at.Basin}, "name": {s.at.Stream}}
 	q.old = true
 	q.header.Del("S2-Basin")
+	if path == "/trim" && s.either("claims to be forwarded") {
+		q.header.Set("Nova-Forwarded", "1")
+		q.header.Set("Nova-Client", "another")
+	}
 	if q.token != nil && s.either("as a password") {
 		(&http.Request{Header: q.header}).SetBasicAuth("", q.token.secret)
 	}

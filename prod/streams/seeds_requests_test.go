@@ -135,7 +135,8 @@ func (q *question) succeeded() bool { return q.answer.Code < 300 }
 
 func (q *question) try(ctx context.Context) {
 	r := httptest.NewRequestWithContext(ctx, q.method, q.target, strings.NewReader(q.body))
-	r.Header = q.header.Clone()
+	r.Header, r.RemoteAddr = q.header.Clone(), "proxy"
+	r.Header.Set("X-Forwarded-For", "client")
 	if q.body == "" {
 		r.Body = http.NoBody
 	} else if q.rarely("chunked") {
@@ -170,6 +171,7 @@ func record(h http.Handler, r *http.Request) (w *httptest.ResponseRecorder) {
 func (s *seed) RoundTrip(r *http.Request) (*http.Response, error) {
 	httptrace.ContextClientTrace(r.Context()).WroteHeaders()
 	in := r.Clone(r.Context())
+	in.RemoteAddr = "peer"
 	in.Body = cmp.Or[io.ReadCloser](r.Body, http.NoBody)
 	w := record(s.handlers[slices.Index(serverNames, r.URL.Host)], in)
 	if w.Code == brokenOff {

@@ -30,10 +30,14 @@ import (
 // of the first release. They make mistakes, the metastore fills up, and a fault hits a drawn call of a request.
 // Each request is repeated until it has a definite answer, which must be that of the model.
 func TestSeedsOfTheService(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c)
 		defer s.start()()
 		watch := steptest.NewWatch(c, s.services[0], statistics...)
+		tenants := steptest.NewWatch(c, &s.tenants, ofTenants...)
+		// The other limits are the star's. Only the seeds of the whole program have a roster, without which Together does nothing.
+		steptest.Options(coverage, c, s.services[0], "Linger", "Slot", "Buffered", "Flying", "PerSecond", "Together")
 		commands := map[string]func(){
 			"append": s.append, "append again": s.append, "append as of old": s.oldAppend, "browse": s.read, "browse as of old": s.oldRead,
 			"create": s.createStream, "create as of old": s.oldCreate, "configure": s.configureStream, "delete": s.deleteStream,
@@ -47,14 +51,17 @@ func TestSeedsOfTheService(t *testing.T) {
 			actions[name] = func(*rapid.T) {
 				if s.rarely("another stream") {
 					s.at.Basin = steptest.Pick(c, "basin", basinName, basinName, "test-other")
-					s.at.Stream = steptest.Pick(c, "stream", "a", "a/b", "c")
+					s.at.Stream = steptest.Pick(c, "stream", streamNames...)
 				}
 				command()
 				s.checkRows()
 			}
 		}
 		s.createBasin()
-		s.createStream()
+		for range 1 + c.Below("further streams", 3) {
+			s.at.Stream = steptest.Pick(c, "stream", streamNames...)
+			s.createStream()
+		}
 		s.issue()
 		c.Repeat(actions)
 		s.read()
@@ -64,6 +71,11 @@ func TestSeedsOfTheService(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for _, service := range s.services {
 			watch.CheckAsNew(service)
+		}
+		tenants.CheckAsNew(&s.tenants)
+		s.checkStoredBytes()
+		for range 3 {
+			s.listOf("streams")
 		}
 	}))
 }
@@ -75,11 +87,20 @@ var statistics = []string{
 	"peers.stars", "peers.open", "peers.ended", "peers.left", "basinMarks", "firstUses.growing", "firstUses.mixed",
 }
 
+var ofTenants = []string{
+	"len(Accounts.byID)", "Accounts.idle", "Accounts.refused", "Use", "bucket",
+	"account.id", "account.used", "account.stored", "account.unmeasured", "account.wanted",
+}
+
+var streamNames = []string{"a", "a/b", "c"}
+
 type seed struct {
 	*steptest.Case
 	longestTry time.Duration // of any request
 
 	meta     *memstores.Table
+	cluster  *daemon.Cluster
+	tenants  [2]access.Tenants
 	services [2]*Service
 	handlers [2]http.Handler
 	session  *daemon.Session // of the judge
@@ -93,12 +114,14 @@ type seed struct {
 	at                front.Address
 	basins            map[string]*modelBasin
 	tokens            map[string]*modelToken
+	scopes            map[[2]string]bool // the names that a list has covered, and its scope
 	held              *heldSession
 	counted, appended atomic.Int64 // unknown headers; records that were sent
 }
 
 func newSeed(c *steptest.Case) *seed {
 	s := &seed{Case: c, at: front.Address{Basin: basinName, Stream: "a"}, basins: map[string]*modelBasin{}, tokens: map[string]*modelToken{}}
+	s.scopes = map[[2]string]bool{}
 	s.format = steptest.Pick(c, "format", format.Newest(), format.Newest(), format.Format2, format.Format1)
 	s.faulty, s.recovers, s.limited = !s.rarely("no faults"), s.rarely("recoveries"), s.rarely("tenants are limited")
 	return s
@@ -128,15 +151,18 @@ func (s *seed) start() (stop func()) {
 	s.apply(core.Txn(core.Put(keys.ClusterKey, row.Encode())))
 	cluster, err := daemon.Open(s.Context(), config)
 	must(s, err)
+	s.cluster = cluster
+	limits := daemon.BatchLimits{Overload: steptest.Pick(s.Case, "overload", 0, 4)}
 	s.session, err = cluster.NewSession(nil)
 	must(s, err)
 	for i, name := range serverNames {
 		session, err := cluster.NewSession(nil)
 		must(s, err)
-		star, err := cluster.StartStar(daemon.StarConfig{ID: name, URL: "http://" + name})
+		star, err := cluster.StartStar(daemon.StarConfig{ID: name, URL: "http://" + name, Batch: limits})
 		must(s, err)
 		s.services[i] = New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
-		c := front.Config{Service: s.services[i], Stars: s, Headers: s, Tenants: &access.Tenants{}}
+		s.services[i].Limits = limits
+		c := front.Config{Service: s.services[i], Stars: s, Headers: s, Tenants: &s.tenants[i], Log: slog.New(slog.NewTextHandler(auditLog{s}, nil))}
 		if s.rarely("another program embeds the service") {
 			c.Service = struct{ *Service }{s.services[i]}
 		}
@@ -219,8 +245,10 @@ func (s *seed) isShaken() bool {
 }
 
 // stored returns the rows of the current stream, past the servers' caches.
-func (s *seed) stored() (_ daemon.Info, exists bool) {
-	id, err := s.session.Lookup(s.Context(), s.at.Basin, s.at.Stream)
+func (s *seed) stored() (_ daemon.Info, exists bool) { return s.storedAs(s.at.Stream) }
+
+func (s *seed) storedAs(name string) (_ daemon.Info, exists bool) {
+	id, err := s.session.Lookup(s.Context(), s.at.Basin, name)
 	if daemon.Reason(err) == serve.NoStream {
 		return daemon.Info{}, false
 	}
@@ -263,6 +291,9 @@ func (s *seed) damage() {
 	case keys.Token("zz"):
 		_, err = service.TokenRights(ctx, access.NewToken("zz"))
 	default:
+		if _, _, err := service.ListTails(ctx, s.at.Basin, s2.List{Limit: 9}); err == nil && key != keys.Star("zz") {
+			s.Fatal("a list of tails must fail rather than leave a stream out")
+		}
 		s.list()
 		s.append()
 		_, err = service.StreamConfig(ctx, front.Address{Basin: s.at.Basin, Stream: "zz"})
