@@ -22,15 +22,17 @@ import (
 // Backups and buckets are damaged, and the metastore is lost, rolled back or well. Checks find the damage. A restore
 // with any options either refuses for a true cause, or brings back all that the operator has not given up.
 func TestSeedsOfBackups(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newClusterSeed(c, "a/a", "a/a", "ab/ab")
+		s.coverage = coverage
 		s.once(s.create)
 		if s.oneIn(2, "records before the backup") {
 			s.write()
 			s.backUp()
 		}
 		s.write()
-		switch oneOf(s, "use", "restore", "restore", "restore", "restore", "check", "check absent", "past", "past", "ask") {
+		switch oneOf(s, "use", "restore", "restore", "restore", "restore", "check", "check absent", "past", "past", "past without slots", "ask") {
 		case "restore":
 			damaged := s.damageBackup()
 			s.restore(len(damaged) == len(s.config.buckets()) && strings.HasPrefix(damaged[0].Key, keys.LogsPrefix))
@@ -40,6 +42,8 @@ func TestSeedsOfBackups(t *testing.T) {
 			s.checkAbsent()
 		case "past":
 			s.readPast()
+		case "past without slots":
+			s.readPastWithoutSlots()
 		case "ask":
 			s.findRunning()
 		}
@@ -166,6 +170,7 @@ func (s *clusterSeed) findRunning() {
 func (s *clusterSeed) drawRestoreOptions() (o RestoreOptions) {
 	o.CheckOnly, o.RefuseAlive, o.AcceptLoss = s.oneIn(4, "check only"), s.oneIn(4, "refuse alive"), s.oneIn(3, "accept loss")
 	o.Quick, o.Serves = s.oneIn(2, "quick"), s.oneIn(3, "serves")
+	o.Cluster = oneOf(s, "name", "", "a", s.membership().ID)
 	if s.oneIn(2, "progress") {
 		o.Progress = func(restore.Report) {}
 	}
@@ -209,6 +214,7 @@ func (s *clusterSeed) restore(logIsLost bool) {
 			s.setObject(core.Obj{Store: "a", Key: keys.TermObject(1, 99)}, "another")
 		}
 	}
+	noteOptions(s, &o, "Retired", "NewCluster", "Until", "FromCopy") // Restore sets the first two, and other steps the rest.
 	paused := o.Lost == nil && s.copyPause()
 	s.setObject(core.Obj{Store: "a", Key: keys.Question(WallClock() - 3_600_000)}, "a restore that was killed")
 	causes := thatApply(map[string]bool{
@@ -293,6 +299,10 @@ func (s *clusterSeed) readPast() {
 	defer s.unchanged()()
 	s.query(func(ctx context.Context) error {
 		p, err := HoldPast(ctx, s.config, o, hold)
+		outside, isOutside := errors.AsType[*OutsideError](err)
+		if isOutside {
+			s.expect(outside.At == o.Until && o.Until < outside.Earliest && outside.Earliest <= then, "only a time before all backups is outside: %v", err)
+		}
 		if o.Until != then {
 			return s.refusal(err, "not a time of the cluster's past", "outside the undo window")
 		} else if err != nil {
@@ -308,6 +318,9 @@ func (s *clusterSeed) readPast() {
 				return err
 			}
 			s.expect(b.isIn(got) == (b.state == intact) && b.isIn(got) == (err == nil), "%v reads as %q, %v", b, got, err)
+			if err != nil {
+				s.checkLostRange(b, err)
+			}
 		}
 		held, err := p.Buckets().Holds(ctx)
 		s.expect(s.disturbed() || (hold.For > 0) == (len(held) == 1 && held[0].Recovery == hold.About), "the holds are %+v", held)

@@ -17,8 +17,10 @@ import (
 
 // Buckets are retired, whether they answer or not. Records are lost only with consent, and only those without another copy.
 func TestSeedsOfRetirements(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newClusterSeed(c, "ab/ab", "ab/xy", "ab/x")
+		s.coverage = coverage
 		s.drawHistory()
 		slots := s.objects(keys.SlotsPrefix)
 		for range s.below("deleted replicas", 2*len(slots)) {
@@ -73,6 +75,7 @@ func (s *clusterSeed) runStar() (stop func()) {
 func (s *clusterSeed) retire() {
 	o := RetireOptions{Bucket: oneOf(s, "bucket", "a", "a", "a", "b", "b", "x"), Force: !s.oneIn(4, "without force")}
 	o.AcceptLoss, o.DryRun = s.oneIn(2, "accept loss"), s.oneIn(4, "dry run")
+	noteOptions(s, &o)
 	gone, isHome, answers := core.Store(o.Bucket), o.Bucket == "a", !s.oneIn(3, "silent")
 	running := answers && !o.AcceptLoss && s.oneIn(2, "a star runs")
 	s.Logf("%+v; it answers: %t; a star runs: %t", o, answers, running)

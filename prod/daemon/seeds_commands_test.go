@@ -27,6 +27,7 @@ const (
 	interruption faultKind = "interruption"
 	lostRequest  faultKind = "lost request"
 	lostReply    faultKind = "lost reply"
+	stall        faultKind = "stall"     // no answer comes
 	rejection    faultKind = "rejection" // a bucket denies access, or the metastore is full
 )
 
@@ -91,6 +92,9 @@ func (s *clusterSeed) call(ctx context.Context, name string, effect func() core.
 	fault := s.faultOf(name)
 	if ctx.Err() == nil && (fault == "" || fault == lostReply) {
 		s.Locked(func() { r = effect() })
+	}
+	if fault == stall {
+		<-ctx.Done()
 	}
 	if fault == rejection && !strings.HasPrefix(name, "meta read") && wait.Sleep(ctx, 50*time.Millisecond) == nil {
 		if strings.HasPrefix(name, "meta") {
@@ -180,9 +184,16 @@ func (s *clusterSeed) inSession(run func(context.Context, *Session) error) comma
 		if err != nil {
 			return err
 		}
+		defer steptest.NewWatch(s.Case, &c.Memory).CheckAsNew(&c.Memory)
 		defer func() { _ = session.Close(ctx) }() // It holds no lease.
 		return run(ctx, session)
 	})
+}
+
+func noteOptions[T any](s *clusterSeed, options *T, except ...string) {
+	if s.coverage != nil {
+		steptest.Options(s.coverage, s.Case, options, except...)
+	}
 }
 
 // refusal judges a command that must fail, and mention one of some causes.

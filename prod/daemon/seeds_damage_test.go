@@ -22,8 +22,10 @@ import (
 
 // Objects are lost, damaged and misplaced. Operators find out which records suffer, repair them, or accept their loss.
 func TestSeedsOfDamage(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newClusterSeed(c, "a/a", "a/a", "ab/x")
+		s.coverage = coverage
 		if s.oneIn(3, "only slots") {
 			oneOf(s, "slots", s.loseSlots, s.loseSlots, s.loseSlots, s.damageUnabsorbed)()
 			return
@@ -72,6 +74,7 @@ func (s *clusterSeed) scrub() {
 	o := oneOf(s, "scope", ScrubOptions{}, ScrubOptions{}, ScrubOptions{}, ScrubOptions{Basin: stream.Bucket},
 		ScrubOptions{Basin: stream.Bucket, Stream: stream.Name}, ScrubOptions{Basin: oneOf(s, "basin", "", "none")})
 	o.Report, o.BytesPerSecond = !s.oneIn(4, "read only"), oneOf(s, "rate", 0, 0, 1e6)
+	noteOptions(s, &o, "Progress")
 	covers := func(x *seedStream) bool {
 		return !x.deleted && cmp.Or(o.Basin, x.Bucket) == x.Bucket && cmp.Or(o.Stream, x.Name) == x.Name
 	}
@@ -120,6 +123,7 @@ func (s *clusterSeed) checkCopies(replicas []core.Obj, found *Scrubbed) {
 func (s *clusterSeed) verify() {
 	o := VerifyOptions{Quick: s.oneIn(3, "quick"), Report: s.oneIn(2, "report"), Again: time.Millisecond}
 	o.BytesPerSecond = oneOf(s, "rate", 0, 1e7)
+	noteOptions(s, &o, "Again", "Position")
 	run := s.inCluster(func(ctx context.Context, c *Cluster) error {
 		o.Position = cmp.Or(o.Position, &VerifyPosition{}) // A run goes on from one that has failed.
 		v, err := c.Verify(ctx, o)
@@ -247,6 +251,7 @@ func (s *clusterSeed) acceptLossIn(only string) {
 func (s *clusterSeed) repair() {
 	o := oneOf(s, "repair", RepairOptions{}, RepairOptions{AcceptLoss: true}, RepairOptions{Rebuild: true})
 	o.DryRun, o.DropDamaged, o.Rebuild = s.oneIn(4, "dry run"), s.oneIn(8, "drop damaged"), s.oneIn(10, "rebuild") || o.Rebuild
+	noteOptions(s, &o)
 	s.Logf("%+v", o)
 	running, silent := s.oneIn(5, "an auditor is registered"), len(s.config.buckets()) > 1 && o != RepairOptions{} && s.oneIn(4, "silent")
 	if running {
@@ -344,7 +349,8 @@ func (s *clusterSeed) reclaim() {
 	isTaken := func() bool {
 		return strings.Contains(fmt.Sprint(s.rowsUnder("due/orphan/")), strings.Split(leak.Key, "@")[0])
 	}
-	o := ReclaimOptions{DryRun: s.oneIn(3, "dry run")}
+	o := ReclaimOptions{DryRun: s.oneIn(3, "dry run"), BytesPerSecond: oneOf(s, "rate", 0, 1e7)}
+	noteOptions(s, &o)
 	s.change(100, s.inCluster(func(ctx context.Context, c *Cluster) error {
 		wasTaken := isTaken()
 		r, err := c.Reclaim(ctx, o)

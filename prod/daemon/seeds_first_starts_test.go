@@ -39,6 +39,7 @@ func TestSeedsOfFirstStarts(t *testing.T) {
 		if s.served != "" && !s.lastServes {
 			c.Errorf("a later server must take over the cluster that was served: %v", s.failure)
 		}
+		c.Locked(s.checkLeftovers)
 		for _, end := range ends {
 			end()
 		}
@@ -50,6 +51,7 @@ type firstStarts struct {
 	objects            map[string]string
 	served             string // the id of the cluster
 	killed, lastServes bool
+	stalled            bool  // a request has timed out
 	failure            error // the last of any server
 }
 
@@ -88,7 +90,9 @@ func (s *firstStarts) configOf(server *firstServer) Config {
 			server.kill()
 			return core.Reply{}, steptest.ErrFault
 		}
-		_ = wait.Sleep(ctx, delay) // The call reports the end of ctx.
+		if wait.Sleep(ctx, delay) != nil && delay > 0 {
+			s.Locked(func() { s.stalled = true })
+		}
 		return steptest.Call(ctx, s.Case, server.name+" "+name, effect)
 	}
 	dials := Brisk()
@@ -119,6 +123,9 @@ func (s *firstStarts) start(ctx context.Context, server *firstServer) {
 			s.Locked(func() { s.noteServed(server, c.identity.ID) })
 			return
 		}
+		if errors.Is(err, errRivalStart) && !IsTransient(err) {
+			s.Errorf("a server that meets a rival must try again: %v", err)
+		}
 		s.Locked(func() { s.failure = err })
 		s.Logf("server %s: %s", server.name, strings.ReplaceAll(err.Error(), "\n", "; "))
 		time.Sleep(time.Second)
@@ -130,4 +137,12 @@ func (s *firstStarts) noteServed(server *firstServer, id string) {
 		s.Errorf("one bucket must have one cluster: server %s serves a second", server.name)
 	}
 	s.served, s.lastServes = id, server.name == "last"
+}
+
+func (s *firstStarts) checkLeftovers() {
+	for key := range s.objects {
+		if strings.Contains(key, s3store.ProbePrefix) && !s.killed && !s.stalled {
+			s.Error("a start must release its reservation")
+		}
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -33,8 +34,23 @@ func TestSeedsOfConfigurations(t *testing.T) {
 		for range 3 {
 			oneOf(s, "step", s.misconfigure, s.misconfigure, s.misconfigure, s.changeWindow, s.addBucket, s.repairIdentity)()
 		}
+		s.startWithin()
 		s.query(func(ctx context.Context) error { return CheckMetastore(ctx, s.config) })
 	}))
+}
+
+// startWithin stalls a start at any request. It must end in time, and so that a server tries again.
+func (s *clusterSeed) startWithin() {
+	config, f := s.config, s.drawFault(20)
+	config.OpenWithin, f.kind = 500*time.Millisecond, stall
+	s.attempt(f, func(ctx context.Context) error {
+		c, err := Open(ctx, config)
+		if err == nil {
+			defer c.Close()
+		}
+		s.expect(ctx.Err() == nil && (err == nil || IsTransient(err)), "a stalled start must time out by itself: %v, %v", err, ctx.Err())
+		return err
+	})
 }
 
 // misconfigure makes one mistake. It expects each command to name it, or else does not run that command.

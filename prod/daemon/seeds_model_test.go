@@ -30,6 +30,8 @@ type clusterSeed struct {
 	buckets map[string]*memstores.Directory
 	folder  string
 
+	coverage *steptest.Coverage // nil: another test draws the options of its commands
+
 	down     string // a bucket that does not answer
 	reliable string // a bucket that has no faults
 	fault    commandFault
@@ -164,14 +166,29 @@ func (s *clusterSeed) appendTo(ctx context.Context, star *Star, streams ...*seed
 // audit runs an auditor for long enough to rewrite the slots.
 func (s *clusterSeed) audit() {
 	config := AuditorConfig{ID: "a", Guard: oneOf(s, "guard", GuardRefuses, GuardReports, GuardOff), Tally: &Tally{}}
-	config.BytesPerSecond = oneOf(s, "rate", 0, 1e6)
+	config.BytesPerSecond = oneOf(s, "rate", 0, 1e6, 2e8, 1e12)
+	if s.oneIn(2, "other limits") {
+		config.Cache, config.RequestsPerSecond, config.DeletesPerSecond, config.IdleBackupEvery = 64<<20, 1e4, 1e4, time.Minute
+	}
+	noteOptions(s, &config, "ID", "StagingBytes", "StagingDir", "StagingFile") // These slots would never reach the file.
 	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
 		a, err := c.StartAuditor(config)
 		s.must(err)
+		s.checkWidth(a.host.env.Dials.MemberWidth, config.BytesPerSecond)
 		time.Sleep(time.Second)
 		return a.Close(ctx)
 	}))
 	s.expect(config.Tally.Objections() == 0, "the guard objects")
+}
+
+// checkWidth requires that an auditor writes as many outputs at once as its budget finishes in a quarter of their grace.
+func (s *clusterSeed) checkWidth(width int, bytesPerSecond float64) {
+	d := &s.config.Dials
+	fit := func(outputs int) bool {
+		takes := float64(outputs) * float64(d.OutputCap) / bytesPerSecond
+		return outputs <= d.MemberWidth && (bytesPerSecond == 0 || 4000*takes <= float64(d.OrphanGrace))
+	}
+	s.expect(width >= 1 && (width == 1 || fit(width)) && !fit(width+1), "outputs must fit the budget: %d at %g bytes a second", width, bytesPerSecond)
 }
 
 // auditSoon starts an auditor once a command has begun to wait for it.
@@ -296,6 +313,7 @@ func (s *clusterSeed) readAll(ctx context.Context, session *Session) error {
 			s.expect(got == strings.Repeat(b.body, int(count)), "%v reads as %q", b, got)
 		case Reason(err) == serve.Lost:
 			s.expect(b.state == givenUp, "%v: %v", b, err)
+			s.checkLostRange(b, err)
 		case b.state == intact || !isUnreadable(err):
 			return fmt.Errorf("%v: %w", b, err)
 		}

@@ -187,6 +187,14 @@ func (s *sequenceSeed) recoverPast() {
 		if err := s.compareStreams(ctx, p.Session, then); err != nil {
 			return err
 		}
+		for i, stream := range then.streams {
+			if stream.deleted {
+				continue
+			}
+			if err := s.checkSlotsBefore(ctx, p, s.streams[i]); err != nil {
+				return err
+			}
+		}
 		return s.compareRecords(ctx, p, then)
 	})
 }

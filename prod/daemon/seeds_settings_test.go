@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,6 +38,7 @@ func TestSeedsOfBucketSettings(t *testing.T) {
 			s.checkReports()
 		}
 		stop()
+		s.watchDatabase()
 		oneOf(s.clusterSeed, "then", s.restart, s.takeOver)()
 	}))
 }
@@ -194,6 +196,34 @@ func (s *settingsSeed) checkReports() {
 	}
 	isNoted := s.seen.versioned && !s.config.S3.AllowVersioning
 	s.expect(strings.Contains(notes, "bucket a: versioning is on") == isNoted, "versioning should be noted: %t; the notes are %s", isNoted, notes)
+}
+
+// checkedTable is a database that finds problems of its own.
+type checkedTable struct {
+	exec.Database
+	problem, note atomic.Bool
+}
+
+func (t *checkedTable) StartProblem() error {
+	return map[bool]error{true: steptest.ErrFault}[t.problem.Load()]
+}
+func (t *checkedTable) VacuumNote() string { return map[bool]string{true: "a slot"}[t.note.Load()] }
+
+// watchDatabase requires that the reports follow those problems as they come and go.
+func (s *settingsSeed) watchDatabase() {
+	config, table := s.config, &checkedTable{Database: s.config.Meta}
+	config.Meta, config.Looks = table, true
+	c, err := Open(s.Context(), config)
+	s.must(err)
+	defer c.Close()
+	s.watched = c
+	for range 2 {
+		table.problem.Store(s.oneIn(2, "a problem"))
+		table.note.Store(s.oneIn(2, "a note"))
+		problems, notes := s.report()
+		isShown, isNoted := strings.Contains(problems, steptest.ErrFault.Error()), strings.Contains(notes, "a slot")
+		s.expect(isShown == table.problem.Load() && isNoted == table.note.Load(), "a report must follow the database: %s, %s", problems, notes)
+	}
 }
 
 func (s *settingsSeed) restart() {

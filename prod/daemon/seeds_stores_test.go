@@ -138,7 +138,7 @@ type tableSession struct {
 }
 
 func (t leasingTable) Session(ttl core.Ms, _ *slog.Logger) (exec.Session, error) {
-	if t.seed.faultOf("meta session") != "" {
+	if fault := t.seed.faultOf("meta session"); fault != "" && fault != stall { // It waits for no answer.
 		return nil, steptest.ErrFault
 	}
 	return tableSession{t, ttl, map[string]string{}}, nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,12 +18,14 @@ import (
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
+	copies "nova/core/mirror"
 	"nova/core/serve"
 	"nova/internal/leases"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
+	"nova/prod/exec"
 	"nova/prod/mirror"
 	"nova/prod/s3store"
 )
@@ -134,7 +137,11 @@ const pauseLasts = 50 * time.Second
 func (s *operatorSeed) start(bucket objects, server Server) error {
 	if s.embedded && s.star == nil {
 		s.meta.ReplaceLeases(func(row core.Row) core.Ms {
-			return leases.Left(row, core.Ms(pauseLasts.Milliseconds()), daemon.WallClock())
+			granted := core.Ms(pauseLasts.Milliseconds())
+			if left := leases.Left(row, granted, 0); left > granted || (left > 0 && row.Key != keys.Pause(keys.Reap)) {
+				s.Errorf("only a pause may outlast a restart, and no clock prolongs it: %s gets %d ms", row.Key, left)
+			}
+			return leases.Left(row, granted, daemon.WallClock())
 		})
 	}
 	var dead atomic.Bool
@@ -322,6 +329,9 @@ func (s *operatorSeed) goBack() {
 // startsOn judges a start on another bucket than the home.
 func (s *operatorSeed) startsOn(bucket objects, must, may bool) bool {
 	before := maps.Clone(bucket)
+	if !must && !may {
+		s.openWithoutProgress(bucket)
+	}
 	err := s.start(bucket, Server{TakeOver: steptest.Pick(s.Case, "--take-over", false, true)})
 	switch {
 	case err == nil && !must && !may:
@@ -330,8 +340,36 @@ func (s *operatorSeed) startsOn(bucket objects, must, may bool) bool {
 		s.Fatalf("only an incomplete bucket may be refused, and as such: %v", err)
 	case err != nil && !maps.Equal(before, bucket):
 		s.Fatal("a refused start must change nothing")
+	case err == nil && !slices.ContainsFunc(slices.Collect(maps.Keys(bucket)), func(key string) bool { return strings.HasSuffix(key, copies.TakenKey) }):
+		s.Fatal("a copy to which the cluster has moved must say so")
 	}
 	return err == nil
+}
+
+// failingScan is a metastore that fails the scans from one key.
+type failingScan struct {
+	exec.Database
+	from string
+}
+
+func (f failingScan) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
+	if from == f.from {
+		return core.Reply{Outcome: core.Unknown}, steptest.ErrFault
+	}
+	return f.Database.Rows(ctx, rev, from, end, limit)
+}
+
+// openWithoutProgress requires that a failed read of the metastore admits no incomplete bucket.
+func (s *operatorSeed) openWithoutProgress(bucket objects) {
+	config := s.config(bucket, never)
+	config.Meta = failingScan{config.Meta, steptest.Pick(s.Case, "unreadable", keys.TermKey, keys.StampKey)}
+	on, err := daemon.Open(s.Context(), config)
+	if err == nil {
+		on.Close()
+	}
+	if !daemon.IsTransient(err) {
+		s.Fatalf("a start that cannot check its bucket must be tried again: %v", err)
+	}
 }
 
 // command runs an operator's command, in a process of its own.

@@ -29,6 +29,7 @@ import (
 // A server starts with any flags on a metastore that is current, copied, empty or rolled back, and meets an outage at any
 // request. It serves the whole cluster if its flags allow that. Otherwise it is refused, and has restored nothing.
 func TestSeedsOfStarts(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newStartSeed(c)
 		server := &Server{Log: s.config.Log, Unready: func(string) {}, Connect: s.connect, Serve: s.serve}
@@ -59,6 +60,7 @@ func TestSeedsOfStarts(t *testing.T) {
 		if s.obstacle == "" {
 			s.end = steptest.Pick[error](c, "it ends with", nil, locks.ErrLost, s2.Errorf(s2.CodeUnavailable, "later"), errMisconfigured)
 		}
+		steptest.Options(coverage, c, server, "Options") // The seeds of package daemon draw those.
 		want, before := 1, s.generations()
 		if !mayServe {
 			want = 0

@@ -82,7 +82,22 @@ func TestSeedsOfForwardedRequests(t *testing.T) {
 				c.Fatalf("a client gets %v, and the old release %v", ofClient, err)
 			}
 		})
+		watch := steptest.NewWatch(c, servers[urls[0]].Roster, "Config", "Process", "outcomes",
+			"Roster.others", "Roster.listed", "Roster.known", "Roster.answered", "Roster.rowless")
 		c.Run(func() {})
+		for _, url := range urls {
+			s := servers[url]
+			for range 2 {
+				time.Sleep(2 * rememberFor)
+				if err := s.Refresh(c.Context()); err != nil {
+					c.Fatal(err)
+				}
+			}
+			if len(s.known) > len(urls) {
+				c.Fatalf("a roster must forget the processes that have gone: it knows %d", len(s.known))
+			}
+			watch.CheckAsNew(s.Roster)
+		}
 	}))
 }
 

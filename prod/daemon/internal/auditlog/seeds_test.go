@@ -34,6 +34,7 @@ func TestSeedsOfTheAuditLog(t *testing.T) {
 		foreign := keys.Diary(steptest.Pick(c, "of", "a", "b"), c.Below("page", 3)) + steptest.Pick(c, "suffix", "", "/x")
 		s.table.Apply(core.Txn(core.Put(foreign, "of another version")))
 		s.start()
+		watch := steptest.NewWatch(c, s.diary, "Diary.changed", "Diary.work", "Diary.failures", "Diary.names", "Diary.page", "Diary.entries")
 		c.Step("delete", 8, s.delete)
 		c.Step("end a job", 5, s.endJob)
 		c.Step("tear down", 3, s.tearDown)
@@ -48,6 +49,8 @@ func TestSeedsOfTheAuditLog(t *testing.T) {
 		c.Pauses(3, time.Second, 3*time.Minute, time.Hour)
 		c.Step("crash", 1, s.start)
 		c.Run(func() {})
+		s.diary.write(c.Context())
+		watch.CheckAsNew(s.diary)
 		s.checkDeletions()
 	}))
 }

@@ -24,8 +24,9 @@ import (
 // Processes change and read rows while requests fail, connections are lost and clocks are set back. In most
 // cases the metastore is also rolled back, copied, emptied or superseded.
 func TestSeedsOfTheGate(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
-		s := newSeed(c, slog.New(slog.NewTextHandler(bugLog{t}, &slog.HandlerOptions{Level: slog.LevelError})))
+		s := newSeed(c, coverage, slog.New(slog.NewTextHandler(bugLog{t}, &slog.HandlerOptions{Level: slog.LevelError})))
 		c.Step("change", 10, func() { s.change(s.pick()) })
 		c.Pauses(10, time.Millisecond, 20*time.Millisecond, 300*time.Millisecond, 700*time.Millisecond, 2100*time.Millisecond)
 		c.Step("read", 6, s.read)
@@ -60,6 +61,7 @@ const (
 
 type seed struct {
 	*steptest.Case
+	coverage  *steptest.Coverage
 	config    Config
 	buckets   []*bucket
 	processes []*process
@@ -94,8 +96,8 @@ type process struct {
 	refusal error // of Open
 }
 
-func newSeed(c *steptest.Case, log *slog.Logger) *seed {
-	s := &seed{Case: c, written: make(chan struct{}), chains: map[string]*process{}}
+func newSeed(c *steptest.Case, coverage *steptest.Coverage, log *slog.Logger) *seed {
+	s := &seed{Case: c, coverage: coverage, written: make(chan struct{}), chains: map[string]*process{}}
 	s.disaster = steptest.Pick(c, "disaster", noDisaster, rollback, fork, restore, emptying)
 	c.Latency = steptest.Pick(c, "latency", time.Millisecond, 2*time.Millisecond, 15*time.Millisecond)
 	s.config = Config{
@@ -141,6 +143,8 @@ func (s *seed) start(e *etcd) *process {
 	p.link.connect(e)
 	slotsPerSecond := steptest.Pick(s.Case, "slots a second", 0, 8)
 	c.Meta, c.Now = p.link, func() core.Ms { return wallClock() - core.Ms(p.behind.Load()) }
+	c.Incidents = &exec.Incidents{}
+	steptest.Options(s.coverage, s.Case, &c, "Env", "ClusterID", "Retired") // Other seeds draw dials and retirements.
 	go func() {
 		g, err := Open(p.life, c)
 		if err != nil {

@@ -20,8 +20,11 @@ import (
 // Repairs run beside damage, trims and duties, and fail or are interrupted anywhere. None makes a readable record
 // unreadable, gives up one that has a copy, or leaves an object without a watcher.
 func TestSeedsOfRepairs(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c)
+		s.coverage = coverage
+		watch := steptest.NewWatch(c, s.driver, "Incidents", "limitedLog", "hedger.debt", "boundedStore.outages", "uplink.window")
 		c.Pauses(10, time.Millisecond, 4*time.Millisecond, 10*time.Millisecond, 30*time.Millisecond, 10*time.Second)
 		c.Step("repair", 5, func() { s.repair(steptest.Pick(c, "by", s.commands...)) })
 		c.Step("damage", 3, s.damage)
@@ -38,6 +41,7 @@ func TestSeedsOfRepairs(t *testing.T) {
 		})
 		c.Run(s.checkInvariants)
 		s.checkAtRest()
+		watch.CheckAsNew(s.driver)
 	}))
 }
 
@@ -53,6 +57,7 @@ const (
 
 type seed struct {
 	*steptest.Case
+	coverage *steptest.Coverage
 	env      core.Env
 	meta     *memstores.Table
 	stores   [2]*memstores.Directory
@@ -159,7 +164,9 @@ func (s *seed) repair(how command) {
 		if isRebuild {
 			err = c.Rebuild(ctx, how == acceptLoss, &loss)
 		} else {
-			err = c.Mend(ctx, MendOptions{DryRun: how == dryRun, DropDamaged: how != mend}, &loss)
+			o := MendOptions{DryRun: how == dryRun, DropDamaged: how != mend}
+			steptest.Options(s.coverage, s.Case, &o)
+			err = c.Mend(ctx, o, &loss)
 		}
 		s.Lock()
 		defer s.Unlock()
