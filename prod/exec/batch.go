@@ -58,7 +58,7 @@ func (b *getBatcher) add(request keyRequest) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.waiting = append(b.waiting, request)
-	if len(b.waiting) >= core.TxnOps {
+	if len(b.waiting) >= core.TxnOps && b.inFlight < b.driver.options.Widths.Gets {
 		b.startBatch()
 	}
 }
@@ -73,11 +73,8 @@ func (b *getBatcher) flush() {
 	}
 }
 
-// startBatch sends one batch unless enough are in flight. b.mu is held.
+// startBatch sends one batch. b.mu is held.
 func (b *getBatcher) startBatch() {
-	if b.inFlight >= b.driver.options.Widths.Gets {
-		return
-	}
 	n := min(len(b.waiting), core.TxnOps)
 	batch := append([]keyRequest(nil), b.waiting[:n]...)
 	b.waiting = append(b.waiting[:0], b.waiting[n:]...)
@@ -101,22 +98,14 @@ func (b *getBatcher) send(batch []keyRequest) {
 	}
 	slices.Sort(keys)
 	keys = slices.Compact(keys) // Concurrent requests all read their basin's row.
-	replies := make([]core.Reply, len(keys))
-	for i := range replies {
-		replies[i] = unknown
-	}
+	replies := slices.Repeat([]core.Reply{unknown}, len(keys))
 	err := b.driver.tryUntilDone(b.driver.ctx, nil, b.driver.metastoreTimeout(), func(ctx context.Context) (bool, error) {
 		r, err := b.driver.options.Meta.Get(ctx, keys)
 		if len(r) != len(keys) {
 			return false, err
 		}
 		replies = r
-		for i := range r {
-			if r[i].Outcome == core.Unknown {
-				return false, err
-			}
-		}
-		return true, err
+		return !slices.ContainsFunc(r, func(r core.Reply) bool { return r.Outcome == core.Unknown }), err
 	})
 	for i := range batch {
 		op := core.Get(batch[i].key)
@@ -169,14 +158,10 @@ func (b *deleteBatcher) startBatch() {
 	b.driver.background.Go(func() { b.send(batch) })
 }
 
-// answerUnsent answers the deletes that wait without sending them.
+// answerUnsent answers the deletes that wait without sending them. Their timer then finds none.
 func (b *deleteBatcher) answerUnsent() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.timer != nil {
-		b.timer.Stop()
-		b.timer = nil
-	}
 	answerAll(b.waiting, unknown)
 	b.waiting = nil
 }

@@ -1,9 +1,6 @@
 package exec
 
-import (
-	"hash/crc32"
-	"sync"
-)
+import "hash/crc32"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -17,46 +14,28 @@ func combineChecksums(a, b uint32, n int64) uint32 {
 	if n <= 0 {
 		return a
 	}
-	zeros := appendZeros()
 	for k := 0; n > 0; k, n = k+1, n>>1 {
 		if n&1 != 0 {
-			a = multiply(&zeros[k], a)
+			a = multiply(a, shifts[k])
 		}
 	}
 	return a ^ b
 }
 
-// appendZeros holds a linear map for each power of two, 2^k. The map takes the checksum
-// of a message to the checksum of the same message with 2^k zero bytes appended. Each
-// map is the square of the map before.
-var appendZeros = sync.OnceValue(func() *[63][32]uint32 {
-	var zeros [63][32]uint32
-	var bit, pair [32]uint32
-	bit[0] = crc32.Castagnoli // one zero bit
-	for i := 1; i < 32; i++ {
-		bit[i] = 1 << (i - 1)
+// shifts holds, for each k, the factor that moves a checksum past 2^k further bytes.
+var shifts = func() (powers [63]uint32) {
+	powers[0] = 1 << (31 - 8) // x^8
+	for k := 1; k < len(powers); k++ {
+		powers[k] = multiply(powers[k-1], powers[k-1])
 	}
-	square(&pair, &bit)     // 2
-	square(&bit, &pair)     // 4
-	square(&zeros[0], &bit) // 8
-	for k := 1; k < len(zeros); k++ {
-		square(&zeros[k], &zeros[k-1])
-	}
-	return &zeros
-})
+	return powers
+}()
 
-// multiply returns the product of a matrix and a vector of bits.
-func multiply(m *[32]uint32, v uint32) (sum uint32) {
-	for i := 0; v != 0; i, v = i+1, v>>1 {
-		if v&1 != 0 {
-			sum ^= m[i]
-		}
+// multiply returns the product of two polynomials, modulo that of the checksum. The highest bit is x^0.
+func multiply(a, b uint32) (product uint32) {
+	for ; a != 0; a <<= 1 {
+		product ^= (a >> 31) * b
+		b = (b >> 1) ^ ((b & 1) * crc32.Castagnoli) // times x
 	}
-	return sum
-}
-
-func square(to, m *[32]uint32) {
-	for i := range m {
-		to[i] = multiply(m, m[i])
-	}
+	return product
 }

@@ -120,12 +120,7 @@ func (i *Incidents) hearWrite(log *slog.Logger, store string, r core.Reply, err 
 
 // puts reports whether a transaction needs space.
 func puts(op *core.Op) bool {
-	for i := range op.Txn {
-		if v := op.Txn[i].Verb; v == core.VPut || v == core.VPutLeased {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(op.Txn, func(w core.Write) bool { return isPut(w) || w.Verb == core.VPutLeased })
 }
 
 func (i *Incidents) fail(log *slog.Logger, what string, err error) (told bool) {

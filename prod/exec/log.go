@@ -2,7 +2,7 @@ package exec
 
 import (
 	"log/slog"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -15,10 +15,8 @@ import (
 type limitedLog struct {
 	logger    *slog.Logger
 	incidents *Incidents
-
-	mu      sync.Mutex
-	limiter *rate.Limiter
-	dropped int
+	limiter   *rate.Limiter
+	dropped   atomic.Int64
 }
 
 func newLimitedLog(to *slog.Logger, incidents *Incidents) *limitedLog {
@@ -44,16 +42,9 @@ func (l *limitedLog) logReply(op *core.Op, r core.Reply, err error) {
 }
 
 func (l *limitedLog) warn(msg string, op *core.Op, r core.Reply, err error) {
-	l.mu.Lock()
-	ok := l.limiter.AllowN(time.Now(), 1)
-	dropped := l.dropped
-	if ok {
-		l.dropped = 0
+	if l.limiter.Allow() {
+		l.logger.Warn(msg, "op", op.String(), "outcome", r.Outcome.String(), "err", err, "more", l.dropped.Swap(0))
 	} else {
-		l.dropped++
-	}
-	l.mu.Unlock()
-	if ok {
-		l.logger.Warn(msg, "op", op.String(), "outcome", r.Outcome.String(), "err", err, "more", dropped)
+		l.dropped.Add(1)
 	}
 }

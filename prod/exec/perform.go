@@ -11,6 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/retry"
+	"nova/internal/wait"
 )
 
 // unknown is the reply to an effect that was not answered. An effect whose context
@@ -177,14 +178,7 @@ func (d *Driver) pause(ctx context.Context) {
 
 // sleepAbout sleeps for a random time between t/2 and t.
 func sleepAbout(ctx context.Context, t time.Duration) error {
-	timer := time.NewTimer(t/2 + rand.N(t/2+1))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return wait.Sleep(ctx, t/2+rand.N(t/2+1))
 }
 
 // sendTxn sends a transaction once.
@@ -248,17 +242,13 @@ func (d *Driver) waitUntil(ctx context.Context, until core.Ms) core.Reply {
 		if left <= 0 {
 			return core.Reply{}
 		}
-		timer := time.NewTimer(time.Duration(min(left, clockCheck)) * time.Millisecond)
 		select {
-		case <-timer.C:
+		case <-time.After(time.Duration(min(left, clockCheck)) * time.Millisecond):
 		case <-ofBranch:
-			timer.Stop()
 			return core.Reply{}
 		case <-nudge:
-			timer.Stop()
 			return core.Reply{}
 		case <-ctx.Done():
-			timer.Stop()
 			return unknown
 		}
 	}
