@@ -99,6 +99,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		o.DeletesPerSecond = min(cmp.Or(cfg.DeletesPerSecond, cfg.RequestsPerSecond), cmp.Or(cfg.RequestsPerSecond, cfg.DeletesPerSecond))
 		if cfg.BytesPerSecond > 0 {
 			o.Bytes = exec.NewBudget(cfg.BytesPerSecond, int(min(cfg.BytesPerSecond, 8<<20)))
+			o.BeginsOutput = beginsOutput
 		}
 		o.Stores, o.Meta = c.guardedByClock(o.Meta)
 	})
@@ -111,7 +112,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	if staging != nil {
 		a.host.env.Dials.StagedBytes = shipped.StagedBytes(cfg.Cache, cfg.StagingBytes)
 	}
-	a.host.env.Dials.MemberWidth = membersWithin(&c.Dials, cfg.BytesPerSecond)
+	planWithin(&a.host.env.Dials, cfg.BytesPerSecond)
 	c.auditing.begin(a.diary)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel
@@ -149,14 +150,22 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	return a, nil
 }
 
-// membersWithin returns how many streams of a chain are rewritten at a time under a byte budget. They share it,
-// and an output that is unfinished after the orphan grace is lost. A chain plans with a quarter of that time.
-func membersWithin(d *core.Dials, bytesPerSecond float64) int {
+// planWithin narrows the rewrites of a chain to what a byte budget allows in a quarter of the orphan grace, so
+// that they seldom exceed the budget to finish: see exec.Budget.
+func planWithin(d *core.Dials, bytesPerSecond float64) {
 	if bytesPerSecond <= 0 {
-		return d.MemberWidth
+		return
 	}
-	outputs := bytesPerSecond * float64(d.OrphanGrace/4) / 1000 / float64(d.OutputCap)
-	return max(1, int(min(outputs, float64(d.MemberWidth))))
+	bytes := bytesPerSecond * float64(d.OrphanGrace/4) / 1000
+	d.MemberWidth = max(1, int(min(bytes/float64(d.OutputCap), float64(d.MemberWidth))))
+	d.StagedBytes = int64(min(max(bytes, float64(d.SizeTrigger)), float64(d.StagedBytes)))
+}
+
+// beginsOutput selects the read of the watermark, which both kinds of rewrite send once before each output.
+func beginsOutput(at core.Path, key string) bool {
+	from, end := keys.TrimsRange()
+	q := keys.Queue(at.Branch(0))
+	return (q == keys.Denorm || q == keys.GC) && from <= key && key < end
 }
 
 // newStaging returns nil if the auditor has no staging file. It works without one, at a higher cost.

@@ -150,12 +150,10 @@ func (b *deleteBatcher) startBatch() {
 		b.timer.Stop()
 		b.timer = nil
 	}
-	batch := b.waiting
-	b.waiting = nil
-	if len(batch) == 0 {
-		return
+	if batch := b.waiting; len(batch) > 0 {
+		b.waiting = nil
+		b.driver.background.Go(func() { b.send(batch) })
 	}
-	b.driver.background.Go(func() { b.send(batch) })
 }
 
 // answerUnsent answers the deletes that wait without sending them. Their timer then finds none.

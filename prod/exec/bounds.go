@@ -67,19 +67,10 @@ func (d *Driver) newBoundedStore(name core.Store, s ObjectStore) *boundedStore {
 // until the mutation's NotAfter has come. Then the mutation is Refused, and has taken
 // nothing.
 func (d *Driver) payForWrite(ctx context.Context, op *core.Op, b *Budget, n int64) (refusal core.Reply, paid bool) {
+	paid = takeWithin(ctx, b.Wait, n, time.Duration(op.Until-d.options.Now())*time.Millisecond)
 	left := op.Until - d.options.Now()
-	if left > 0 {
-		// A context with a deadline would fail at once where the wait is too long. Whoever
-		// waits may still be served: the limit can rise.
-		turn, cancel := context.WithCancel(ctx)
-		late := time.AfterFunc(time.Duration(left)*time.Millisecond, cancel)
-		err := b.Wait(turn, n)
-		late.Stop()
-		cancel()
-		left = op.Until - d.options.Now()
-		if err == nil && left > 0 {
-			return core.Reply{}, true
-		}
+	if paid && left > 0 {
+		return core.Reply{}, true
 	}
 	if ctx.Err() != nil {
 		return unknown, false

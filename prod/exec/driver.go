@@ -178,6 +178,16 @@ func (r *machineRun) takeTurn(t core.Turn, first bool, effects *sync.WaitGroup) 
 }
 
 func (r *machineRun) startEffect(e core.Effect, effects *sync.WaitGroup) {
+	o := &r.driver.options
+	if e.Op.Kind == core.KGet && o.BeginsOutput != nil && o.BeginsOutput(e.Path, e.Op.Key) && o.Bytes.isBehind() {
+		effects.Go(func() {
+			if sleepAbout(r.ctx, o.Bytes.patience/128) == nil {
+				r.startEffect(e, effects)
+				r.driver.flushGets()
+			}
+		})
+		return
+	}
 	sent := time.Now()
 	r.driver.startOp(r.contextOf(&e), e.Op, effects, func(reply core.Reply) {
 		if r.driver.options.OnAnswer != nil {

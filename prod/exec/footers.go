@@ -175,8 +175,7 @@ func (d *Driver) readFooter(ctx context.Context, op *core.Op) core.Reply {
 func (d *Driver) forgetSources(body []core.Piece) {
 	for i := range body {
 		if p := &body[i]; p.Kind == core.Range {
-			d.options.Cache.forget(p.From)
-			for _, o := range p.Also {
+			for _, o := range append([]core.Obj{p.From}, p.Also...) {
 				d.options.Cache.forget(o)
 			}
 		}

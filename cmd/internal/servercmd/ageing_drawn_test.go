@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/loads"
 	"nova/internal/testkit/tier"
@@ -72,24 +73,54 @@ func TestRatesOfAChain(t *testing.T) {
 // Spec R13, GC6, L7.
 func TestALowByteBudgetOnlySlowsRewrites(t *testing.T) {
 	tier.Computing(t)
-	synctest.Test(t, func(t *testing.T) {
-		const streams, records, bytes, perSecond = 4, 18, 1_000_000, 0.01 * (1 << 20)
-		flags := fmt.Sprintf("--standard-bucket=%s --express-bucket=%[1]s --rewrite-mib-per-second=0.01", agedBucket)
-		a := newAgedServer(t, flags, 1)
-		for i := range streams {
-			a.must(a.stream(fmt.Sprint("s", i)).Create(t.Context(), s2.StreamConfig{}))
-		}
-		for i := range streams * records {
-			_, err := a.append(fmt.Sprint("s", i%streams), strings.Repeat("x", bytes))
+	for name, load := range map[string]limitedLoad{
+		"bulk streams":          {streams: 4, records: 3, bytes: 1_000_000, ahead: 3},
+		"quiet at first":        {streams: 4, records: 3, bytes: 1_000_000, ahead: 12, quietAtFirst: true},
+		"small chunks":          {streams: 2, records: 30, bytes: 200_000, ahead: 60},
+		"outputs above an hour": {streams: 2, records: 12, bytes: 1_000_000, ahead: 12},
+	} {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, load.rewrite) })
+	}
+}
+
+// limitedLoad is streams of equal records, whose rewrites get 7.5 MB an hour.
+type limitedLoad struct {
+	streams, records, bytes int
+	ahead                   int // records by which the fetches may exceed the limit
+	quietAtFirst            bool
+}
+
+func (l limitedLoad) rewrite(t *testing.T) {
+	const mibPerSecond = 0.002
+	flags := fmt.Sprintf("--standard-bucket=%s --express-bucket=%[1]s --denorm-age-cap=5m --express-denorm-age-cap=5m --rewrite-mib-per-second=%v", agedBucket, mibPerSecond)
+	a := newAgedServer(t, flags, 1)
+	appendToAll := func(records, bytes int) {
+		for i := range l.streams * records {
+			_, err := a.append(fmt.Sprint("s", i%l.streams), strings.Repeat("x", bytes))
 			a.must(err)
 		}
-		for began := time.Now(); time.Since(began) < time.Hour || a.countRows().spans > 0; time.Sleep(10 * time.Minute) {
-			allowed := perSecond * time.Since(began).Seconds()
-			if fetched := float64(a.meter.read().slotsRead); fetched > allowed+records*bytes || allowed > 1.2*streams*records*bytes {
-				t.Fatalf("after %v, rewrites have fetched %.0f bytes of %.0f, and are unfinished", time.Since(began), fetched, allowed)
+		time.Sleep(time.Minute)
+	}
+	for i := range l.streams {
+		a.must(a.stream(fmt.Sprint("s", i)).Create(t.Context(), s2.StreamConfig{}))
+	}
+	if l.quietAtFirst {
+		appendToAll(2, 1)
+	}
+	appendToAll(l.records, l.bytes)
+	all := float64(l.streams * l.records * l.bytes)
+	for began := time.Now(); a.countRows().spans > 0; {
+		time.Sleep(5 * time.Minute)
+		fetched, allowed := float64(a.meter.read().slotsRead), mibPerSecond*(1<<20)*time.Since(began).Seconds()
+		if fetched > allowed+float64(l.ahead*l.bytes) || max(fetched, allowed) > 1.2*all {
+			t.Fatalf("after %v, rewrites have fetched %.0f bytes of %.0f, and are allowed %.0f", time.Since(began), fetched, all, allowed)
+		}
+		for _, row := range a.stores.Do(core.Scan("due/orphan/", keys.PrefixEnd("due/orphan/"), 100)).Rows {
+			if intent, err := format.DecodeIntent(row.Val); err == nil && intent.Condemned {
+				t.Fatalf("after %v, the output of %s is lost", time.Since(began), row.Key)
 			}
 		}
-	})
+	}
 }
 
 // loadedServer is a server that has performed the steps of a load. Its second star is the express one. Its
