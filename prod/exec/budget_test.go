@@ -4,12 +4,17 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/time/rate"
+	"pgregory.net/rapid"
+
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/testkit/tier"
 )
 
 // A store asked for fewer requests, a while ago. Since then it has answered each, and
@@ -102,35 +107,57 @@ func testWhatBudgetsAreChargedFor(t *testing.T) {
 	}
 }
 
-func TestOnlyLastingThrottlingSlowsAnIdleBudgetDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := NewBudget(1000, 64)
-		sentIn := func(long time.Duration, answer error) (n int) {
-			for began := time.Now(); time.Since(began) < long && b.Wait(t.Context(), 1) == nil; n++ {
-				b.noteAnswer(answer == nil, answer)
+// A budget follows what its store takes: after one refusal while it is idle, beside a client at the store's limit,
+// while all is refused, and afterwards.
+func TestDrawnThrottling(t *testing.T) {
+	tier.Long(t)
+	rapid.Check(t, func(t *rapid.T) {
+		rapid.SyncTest(t, func(t *rapid.T) {
+			const most = 400
+			b, takes := NewBudget(most, 64), rapid.IntRange(60, 200).Draw(t, "the store's limit")
+			send := func(long time.Duration, store *rate.Limiter) (served, refused float64) { // a second
+				for began := time.Now(); time.Since(began) < long && b.Wait(t.Context(), 1) == nil; {
+					if store.Allow() {
+						served++
+						b.noteAnswer(true, nil)
+					} else {
+						refused++
+						b.noteAnswer(false, slowDown{})
+					}
+				}
+				return served / long.Seconds(), refused / long.Seconds()
 			}
-			return n
-		}
-		time.Sleep(time.Minute)
-		b.noteAnswer(false, slowDown{})
-		if n := sentIn(10*time.Second, nil); n < 5000 {
-			t.Errorf("one 503 leaves %d requests in ten seconds, of 10,000", n)
-		}
-		sentIn(20*time.Second, slowDown{})
-		if b.Rate() != budgetMinRate {
-			t.Errorf("after 20 s of them the rate is %.1f", b.Rate())
-		}
-	})
-}
-
-func TestABodyThatTheStoreRefusesIsNotKept(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t, func(*Options) {})
-		bodies := f.a.addSlots(0, 1, 900)
-		f.b.before = func(core.Op) (core.Outcome, error) { return core.Refused, errors.New("403: access denied") }
-		f.do(t, core.Create(core.Obj{Store: "b", Key: "o"}, bodies[0], soonEnough()), core.Refused)
-		for range f.lateBodies.Range {
-			t.Error("its bytes stay in memory")
-		}
+			unlimited := rate.NewLimiter(rate.Inf, 0)
+			time.Sleep(time.Minute)
+			b.noteAnswer(false, slowDown{})
+			if served, _ := send(2*time.Second, unlimited); served < 150 {
+				t.Errorf("one refusal leaves an idle budget %.0f requests a second", served)
+			}
+			if oneOf(t, "an outage", false, true) {
+				if _, refused := send(30*time.Second, rate.NewLimiter(0, 0)); b.Rate() != 1 {
+					t.Errorf("%.0f refusals a second leave a rate of %.1f", refused, b.Rate())
+				}
+				if served, _ := send(20*time.Second, unlimited); b.Rate() != most {
+					t.Errorf("%.0f answers a second raise the rate to %.0f", served, b.Rate())
+				}
+			}
+			store := rate.NewLimiter(rate.Limit(takes), takes/oneOf(t, "bursts a second", 1, 2))
+			send(3*time.Second, store)
+			var client sync.WaitGroup
+			defer client.Wait()
+			client.Go(func() {
+				for range 50 {
+					time.Sleep(151 * time.Millisecond)
+					served := store.Allow()
+					time.Sleep(50 * time.Millisecond)
+					if !served && !store.Allow() {
+						t.Error("the client's second try is refused too")
+					}
+				}
+			})
+			if served, refused := send(10*time.Second, store); served < 0.7*float64(takes) || refused > served/8 {
+				t.Errorf("a second, %.0f requests are served and %.0f refused", served, refused)
+			}
+		})
 	})
 }

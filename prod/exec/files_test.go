@@ -2,9 +2,11 @@ package exec
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"pgregory.net/rapid"
 
 	"nova/core"
 )
@@ -18,76 +20,59 @@ func (withholding) Perform(context.Context, core.Op, func(core.Op) core.Reply) c
 	return unknown
 }
 
-func TestOnlyAnIntactFileIsReadDirectly(t *testing.T) {
-	const text = "the bytes of a slot"
-	for _, c := range []struct {
-		name, stored string
-		change       func(*Options)
-		busy         bool
-		want         core.Outcome
-		opens        int // by the usual way
-	}{
-		{name: "intact", stored: text, want: core.OK},
-		{name: "damaged", stored: "the bites of a slot", want: core.Damaged, opens: 1},
-		{name: "short", stored: text[:6], want: core.Damaged, opens: 1},
-		{name: "absent", want: core.Absent, opens: 1},
-		{name: "too many are being read", stored: text, busy: true, want: core.OK, opens: 1},
-		{name: "withheld", stored: text, change: func(o *Options) { o.Interceptor = withholding{} }, want: core.Unknown},
-		{name: "retired", stored: text, change: func(o *Options) { o.Retired = func(core.Store) bool { return true } }, want: core.RetiredReply(&core.Op{Kind: core.KFetch}).Outcome},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			files, measured := newFakeStore(), make(chan core.Outcome, 2)
-			f := newFixture(t, func(o *Options) {
-				o.Files, o.Widths.Fetches = map[core.Store]ObjectStore{"a": files}, 1
-				o.OnAnswer = func(_ core.Effect, r core.Reply, _ time.Duration) { measured <- r.Outcome }
-				if c.change != nil {
-					c.change(o)
+// A machine reads chunks from files, and footers through a cache that earlier machines have filled. The short
+// ways save requests and lose no time, and nothing gets past the interceptor or comes from a retired store.
+func TestDrawnReadsThatNeedNotWait(t *testing.T) {
+	template := newFakeStore()
+	pieces := append(template.addSlots(0, 3, 100)[0], template.addSlots(3, 6, 100, smallSlot)[0]...)
+	rapid.Check(t, func(t *rapid.T) {
+		rapid.SyncTest(t, func(t *rapid.T) {
+			var requests, measured atomic.Int64
+			latency, width := oneOf(t, "latency", 0, 2*time.Millisecond), oneOf(t, "width", 16, 1, 100)
+			files, store := newFakeStore(), newFakeStore()
+			files.objects, store.objects = template.objects, template.objects
+			files.before = func(core.Op) (core.Outcome, error) { time.Sleep(latency); return core.OK, nil }
+			store.before = func(op core.Op) (core.Outcome, error) { requests.Add(1); return files.before(op) }
+			o := Options{
+				Meta: &fakeMeta{}, Stores: map[core.Store]ObjectStore{"a": store}, Files: map[core.Store]ObjectStore{"a": files},
+				Widths: Widths{Fetches: width}, OnAnswer: func(core.Effect, core.Reply, time.Duration) { measured.Add(1) },
+			}
+			lanes, readsFooters := make([][]core.Op, oneOf(t, "reads", 32, 1, 100)), oneOf(t, "footers", false, true)
+			if readsFooters {
+				o.Cache = NewCache(1 << 20)
+			}
+			for i := range lanes {
+				p := pieces[i%len(pieces)]
+				lanes[i] = []core.Op{core.Fetch(p.From, p.Off, p.Len, p.CRC, i)}
+				if readsFooters {
+					lanes[i][0] = core.ReadRange(p.From, p.FooterOff, p.FooterLen)
 				}
-			})
-			if c.stored != "" {
-				files.objects["k"], f.a.objects["k"] = []byte(c.stored), []byte(c.stored)
 			}
-			if c.busy {
-				f.stores["a"].fetches.tryEnter()
-			}
-			var call core.Call
-			var got core.Outcome
-			err := f.Run(t.Context(), StepFunc(func(t core.Turn) bool {
-				r, answered := call.Await(t, core.Fetch(core.Obj{Store: "a", Key: "k"}, 4, 5, checksum([]byte("bytes")), 7))
-				if answered {
-					got = r.Outcome
+			for range 2 {
+				sinks, way := &fakeSinks{by: map[int][]byte{}}, oneOf(t, "replies are", "passed", "withheld", "retired", "not intercepted")
+				o.Sinks, o.Retired = sinks, func(core.Store) bool { return way == "retired" }
+				o.Interceptor = map[string]Interceptor{"passed": passThrough{}, "withheld": withholding{}}[way]
+				for i, calls := range runLanes(t, o, width, lanes) {
+					op, want := lanes[i][0], ""
+					if way != "withheld" && way != "retired" {
+						want = string(template.objects[op.Key][op.Off:][:op.Len])
+					}
+					got := calls[0]
+					isRight := got.Outcome != core.OK && sinks.by[i] == nil
+					if want != "" {
+						isRight = got.Outcome == core.OK && got.Val+string(sinks.by[i]) == want
+					}
+					if !isRight || got.answered > time.Duration(2+i/width)*latency {
+						t.Fatalf("read %d is wrong or late: %+v, with %d bytes in its sink", i, got, len(sinks.by[i]))
+					}
 				}
-				return answered
-			}))
-			if err != nil || got != c.want || f.a.opened("k") != c.opens {
-				t.Errorf("%s after %d ordinary reads (%v), want %s after %d", got, f.a.opened("k"), err, c.want, c.opens)
 			}
-			if sunk := string(f.sinks.by[7]); (sunk == "bytes") != (c.want == core.OK) {
-				t.Errorf("the sink has %q", sunk)
+			if n := requests.Load(); (readsFooters && n > int64(len(pieces))) || (!readsFooters && latency == 0 && n > 0) {
+				t.Errorf("%d requests go the long way", n)
 			}
-			if len(measured) != 1 || <-measured != c.want {
-				t.Error("the fetch is not measured once, with its outcome")
+			if measured.Load() != int64(2*len(lanes)) {
+				t.Errorf("%d of %d reads are measured", measured.Load(), 2*len(lanes))
 			}
 		})
-	}
-}
-
-func TestColdFilesAreReadConcurrently(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const files, width, latency = 64, 16, 2 * time.Millisecond
-		f := newFixture(t, func(o *Options) { o.Files = o.Stores })
-		f.a.objects[objA.Key] = []byte("bytes")
-		f.a.before = func(core.Op) (core.Outcome, error) { time.Sleep(latency); return core.OK, nil }
-		var calls core.Group[core.Call]
-		began := time.Now()
-		err := f.Run(t.Context(), StepFunc(func(t core.Turn) bool {
-			return calls.Run(t, files, width, func(i int, c *core.Call, t core.Turn) bool {
-				_, answered := c.Await(t, core.Fetch(objA, 0, 5, checksum([]byte("bytes")), i))
-				return answered
-			})
-		}))
-		if took := time.Since(began); err != nil || len(f.sinks.by) != files || took > (1+files/width)*latency {
-			t.Errorf("%d files are read in %v: %v", len(f.sinks.by), took, err)
-		}
 	})
 }

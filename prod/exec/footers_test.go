@@ -87,21 +87,3 @@ func TestFootersAreBoundedAndSound(t *testing.T) {
 		t.Error("a damaged footer is held")
 	}
 }
-
-func TestACachedFooterIsAnsweredAtOnceOnlyIfItPasses(t *testing.T) {
-	for name, c := range map[string]struct {
-		interceptor Interceptor
-		retired     bool
-		want        bool
-	}{"passed": {passThrough{}, false, true}, "withheld": {withholding{}, false, false}, "retired": {nil, true, false}} {
-		f := newFixture(t, func(o *Options) {
-			o.Cache, o.Interceptor, o.Retired = NewCache(400_000), c.interceptor, func(core.Store) bool { return c.retired }
-		})
-		_, w := slotAt(f.a, "source", random(1000))
-		op := core.ReadRange(objA, w.Off, w.Len)
-		footer := f.readRange(t.Context(), &op)
-		if got, ok := f.tryCachedFooter(&op); ok != c.want || (ok && got.Val != footer.Val) {
-			t.Errorf("%s: answered at once: %t, with %q", name, ok, got.Val)
-		}
-	}
-}

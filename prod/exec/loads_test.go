@@ -83,11 +83,21 @@ type backlog struct {
 	skipsBulk         bool // the bulk stream is not rewritten
 	members           int
 	perSecond         float64 // the byte budget; 0: it only counts
+	patient           bool    // as that of an auditor is
 	pause             time.Duration
+	firstReplica      string // "absent" or "hung"; "": there is only one
 }
 
 // cost is GETs and their bytes.
 type cost struct{ gets, bytes int64 }
+
+func (l backlog) smallRange() int64 {
+	return int64(l.quiet*l.quietBytes) + format.FooterSize(l.quiet+1)
+}
+
+func (l backlog) exceedsCache() bool {
+	return l.noStaging && int64(l.slots)*l.smallRange() > int64(48<<20/l.scale)
+}
 
 // store writes the slots. It returns the bodies to upload, and what they may cost.
 func (l backlog) store(in *fakeStore) (bodies [][]core.Piece, most cost) {
@@ -99,16 +109,15 @@ func (l backlog) store(in *fakeStore) (bodies [][]core.Piece, most cost) {
 	bodies = in.addSlots(0, l.beforeBulk, small...)
 	mixed := in.addSlots(l.beforeBulk, l.slots, slices.Insert(small, largeAt, large)...)
 	bulk, draw := mixed[largeAt], rand.New(rand.NewPCG(1, 1))
-	smallRange := int64(l.quiet*l.quietBytes) + format.FooterSize(l.quiet+1)
+	smallRange := l.smallRange()
 	most = cost{int64(l.slots), int64(l.slots) * smallRange}
-	exceedsCache := l.noStaging && most.bytes > int64(48<<20/l.scale)
 	if len(bulk) > 0 { // Each slot needs its footer first, but for those that are fetched whole.
 		most = cost{2 * most.gets, most.bytes + int64(8*large)}
 	}
 	for i, later := range slices.Delete(mixed, largeAt, largeAt+1) {
 		bodies[i] = slices.DeleteFunc(append(bodies[i], later...), func(core.Piece) bool { return draw.IntN(l.oneIn) > 0 })
 		n := int64(len(bodies[i]))
-		if exceedsCache { // An auditor's horizon avoids this. It must still end.
+		if l.exceedsCache() { // An auditor's horizon avoids this. It must still end.
 			most = cost{most.gets + 3*n, most.bytes + 2*n*smallRange}
 		} else if l.oldLayout && len(bulk) > 0 {
 			most.gets += n
@@ -135,11 +144,27 @@ func (l backlog) rewrite(t rapid.TB) {
 	if l.perSecond > 0 {
 		budget = NewBudget(l.perSecond, int(l.perSecond))
 	}
+	var pauses atomic.Int64
 	o := Options{
 		Dials: core.SpecDials(), Meta: &fakeMeta{}, Stores: map[core.Store]ObjectStore{"a": store}, Log: slog.New(slog.DiscardHandler),
-		Cache: NewCache(int64(128 << 20 / l.scale)), Buffer: int64(8 << 20 / l.scale), Bytes: budget, Pause: func() time.Duration { return l.pause },
+		Cache: NewCache(int64(128 << 20 / l.scale)), Buffer: int64(8 << 20 / l.scale), Bytes: budget,
+		Pause: func() time.Duration { pauses.Add(1); return l.pause },
 	}
 	o.Dials.SizeTrigger /= int64(l.scale)
+	if l.patient {
+		o.BeginsOutput = func(core.Path, string) bool { return true }
+	}
+	var longest int64
+	for _, body := range bodies {
+		longest = max(longest, core.BodySize(body))
+		for i := 0; l.firstReplica != "" && i < len(body); i++ {
+			body[i].Also, body[i].From.Store = []core.Obj{body[i].From}, "b"
+		}
+	}
+	o.Stores["b"] = newFakeStore()
+	if l.firstReplica == "hung" {
+		o.Stores["b"] = hungStore{}
+	}
 	if !l.noStaging {
 		const size = 32 << 20
 		o.Cache.StageIn(NewStagingIn(make(memoryFile, size), size, func(err error) { t.Error(err) }))
@@ -151,12 +176,26 @@ func (l backlog) rewrite(t rapid.TB) {
 	defer d.Close()
 	var all sync.WaitGroup
 	members, began := make(gate, l.members), time.Now()
+	grace := time.Duration(o.Dials.OrphanGrace) * time.Millisecond
+	requireWithinBudget := func() { // One body or slot may be a debt, and so may footers.
+		debt := longest + int64(4<<20/l.scale) + l.smallRange() + int64(l.slots)*format.FooterSize(l.quiet+1)
+		if n := store.fetched.Load(); l.perSecond > 0 && !l.exceedsCache() && float64(n-debt) > l.perSecond*(2+time.Since(began).Seconds()) {
+			t.Errorf("%d bytes exceed the budget of %v without need", n, time.Since(began))
+		}
+	}
+	defer time.AfterFunc(grace/2-time.Second, requireWithinBudget).Stop()
 	for i, body := range bodies {
 		members <- struct{}{}
 		all.Go(func() {
 			defer members.leave()
-			if r := publish(d, fmt.Sprint("data/", i), body); r.Outcome != core.OK {
-				t.Errorf("upload %d ends with %s %s", i, r.Outcome, r.Val)
+			if err := d.Run(d.ctx, newFan(1, func(int) core.Op { return core.Get("watermark") })); err != nil {
+				t.Error(err)
+			}
+			requireWithinBudget()
+			announced := time.Now()
+			r := publish(d, fmt.Sprint("data/", i), body)
+			if took := time.Since(announced); r.Outcome != core.OK || (l.patient && took > grace*2/3) {
+				t.Errorf("upload %d ends with %s %s after %v", i, r.Outcome, r.Val, took)
 			}
 		})
 	}
@@ -166,15 +205,31 @@ func (l backlog) rewrite(t rapid.TB) {
 	if got.gets > most.gets || got.bytes > most.bytes {
 		t.Errorf("the cost is %+v, want at most %+v", got, most)
 	}
+	inTurn := time.Duration(got.gets)*(roundTrip+l.pause) + time.Duration(got.bytes)*store.perByte
+	allowed := time.Second + 2*l.pause + inTurn/5
+	if l.perSecond > 0 {
+		allowed += time.Duration(1.2*float64(got.bytes)/l.perSecond) * time.Second
+	}
+	if l.firstReplica == "hung" {
+		allowed += 2 * d.serviceTime()
+	}
+	if took := time.Since(began); took > allowed {
+		t.Errorf("reads that need %v one after the other take %v, want at most %v", inTurn, took, allowed)
+	}
+	if n := pauses.Load(); n < got.gets/8-int64(len(bodies)) {
+		t.Errorf("%d reads yield to appends only %d times", got.gets, n)
+	}
+	if window := d.stores["a"].uplink.window; window < firstWindow {
+		t.Errorf("slow reads have narrowed a fast uplink to %d bytes", window)
+	}
+	if used := o.Cache.Used(); !l.noStaging && used > o.Cache.maxBytes/2 {
+		t.Errorf("%d bytes are in memory, although there is a staging file", used)
+	}
 	if l.perSecond == 0 {
-		inTurn := time.Duration(got.gets)*(roundTrip+l.pause) + time.Duration(got.bytes)*store.perByte
-		if took := time.Since(began); took > time.Second+inTurn/5 {
-			t.Errorf("reads that need %v one after the other take %v", inTurn, took)
-		}
-		if n := charged(); n < got.bytes || n > got.bytes*11/10 {
+		if n := charged(); n < got.bytes || (n > got.bytes*11/10 && l.firstReplica == "") {
 			t.Errorf("%d bytes are fetched, and %d charged", got.bytes, n)
 		}
-	} else if err := budget.Wait(d.ctx, 1); err != nil || float64(got.bytes) > l.perSecond*(2+time.Since(began).Seconds()) {
+	} else if err := budget.take(d.ctx, 1); err != nil || float64(got.bytes) > l.perSecond*(2+time.Since(began).Seconds()) {
 		t.Errorf("%d bytes exceed the budget of %v: %v", got.bytes, time.Since(began), err)
 	}
 }
@@ -205,6 +260,18 @@ func TestDrawnBacklogs(t *testing.T) {
 			members: pick("members", 8, 64), perSecond: float64(pick("bytes a second", 0, 8<<10, 500)),
 			skipsBulk: rapid.Bool().Draw(t, "skips the bulk"),
 		}
+		l.patient = l.perSecond > 0 && rapid.Bool().Draw(t, "patient")
+		switch trouble := oneOf(t, "trouble", "", "outlasts the orphan grace", "hung", "yields", "", "absent", ""); trouble {
+		case "outlasts the orphan grace":
+			l.perSecond, l.patient, l.noStaging, l.skipsBulk, l.members = float64(l.smallRange()/20), true, false, true, 2
+		case "hung": // Only the cache turns from such a replica. After a direct read, the machine does.
+			l.perSecond, l.patient, l.noStaging, l.firstReplica, l.beforeBulk = 0, false, false, trouble, l.slots
+			l.members = 64 // An upload that began later would try it again, and the others would wait for that room in the cache.
+		case "absent":
+			l.perSecond, l.patient, l.noStaging, l.firstReplica = 0, false, false, trouble
+		case "yields":
+			l.perSecond, l.patient, l.noStaging, l.pause = 0, false, false, 2*time.Second
+		}
 		rapid.SyncTest(t, func(t *rapid.T) { l.rewrite(t) })
 	})
 }
@@ -228,19 +295,6 @@ func TestBacklogsOfFullSize(t *testing.T) {
 		l.scale, l.members, l.skipsBulk = 1, 8, true
 		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { l.rewrite(t) }) })
 	}
-}
-
-func TestARewriteTurnsFromAHangingReplica(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t, func(o *Options) { o.Stores["b"], o.Cache = hungStore{}, NewCache(8<<20) })
-		body, began := f.a.addSlots(0, 1000, 100)[0], time.Now()
-		for i := range body {
-			body[i].Also, body[i].From.Store = []core.Obj{body[i].From}, "b"
-		}
-		if r := publish(f.Driver, "data/1", body); r.Outcome != core.OK || time.Since(began) > 2*f.serviceTime() {
-			t.Errorf("%s after %v, want OK after one timeout", r.Outcome, time.Since(began))
-		}
-	})
 }
 
 func TestATimeoutLeavesTheCacheItsRanges(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/sizes"
 	"nova/internal/testkit/steptest"
 	"nova/prod/budget"
 )
@@ -66,16 +67,18 @@ var (
 
 type objectSeed struct {
 	*steptest.Case
-	driver     *Driver
-	sinks      fakeSinks
-	fetches    int
-	originals  []original
-	stored     map[core.Obj]string
-	doomed     []core.Obj
-	writes     map[string]*seedWrite
-	failure    error // with which the stores fail
-	nextBody   string
-	openBodies atomic.Int64
+	driver       *Driver
+	sinks        fakeSinks
+	fetches      int
+	begun, ended int // operations
+	opened       time.Time
+	originals    []original
+	stored       map[core.Obj]string
+	doomed       []core.Obj
+	writes       map[string]*seedWrite
+	failure      error // with which the stores fail
+	nextBody     string
+	openBodies   atomic.Int64
 }
 
 // original is an object as it was written.
@@ -88,6 +91,7 @@ type original struct {
 
 type seedWrite struct {
 	want            string
+	until           core.Ms
 	landed, refused bool
 }
 
@@ -95,11 +99,12 @@ const seedBlob = "bytes of a client"
 
 func newObjectSeed(c *steptest.Case) *objectSeed {
 	s := &objectSeed{Case: c, sinks: fakeSinks{by: map[int][]byte{}}, stored: map[core.Obj]string{}, writes: map[string]*seedWrite{}}
+	s.opened = time.Now()
 	c.Latency = steptest.Pick(c, "latency", time.Millisecond, 0)
 	s.failure = steptest.Pick[error](c, "failure", steptest.ErrFault, conflictError{}, nil)
 	width := steptest.Pick(c, "width", 0, 1, 2)
 	o := Options{
-		Dials: core.SpecDials(), Meta: &fakeMeta{}, Sinks: &s.sinks, Blobs: fakeBlobs{1: []byte(seedBlob), 3: []byte(seedBlob[2:7])},
+		Dials: core.SpecDials(), Meta: &fakeMeta{}, Sinks: &s.sinks, Blobs: fakeBlobs{1: []byte(seedBlob), 3: []byte(seedBlob[2:7]), 4: []byte("wrong")},
 		Log:     slog.New(slog.DiscardHandler),
 		Stores:  map[core.Store]ObjectStore{"a": seedStore{s, "a"}, "b": seedStore{s, "b"}, "retired": nil},
 		Retired: func(name core.Store) bool { return name == "retired" },
@@ -121,6 +126,7 @@ func newObjectSeed(c *steptest.Case) *objectSeed {
 	if steptest.Pick(c, "of an auditor", false, true) {
 		pause := steptest.Pick(c, "pause", 0, 5*time.Millisecond)
 		o.Pause, o.Rewrites = func() time.Duration { return pause }, func(core.Path) bool { return true }
+		o.BeginsOutput = func(core.Path, string) bool { return true }
 		o.Requests = map[core.Store]*Budget{"a": NewBudget(200, 2)}
 	}
 	if steptest.Pick(c, "on a local disk", false, false, true) {
@@ -140,11 +146,11 @@ func newObjectSeed(c *steptest.Case) *objectSeed {
 }
 
 func (s *objectSeed) add() {
-	o := original{key: keys.Slot("s", 1, uint64(len(s.originals))), unharmed: true}
+	o := original{key: keys.Slot("s", uint64(1+s.Below("chain", 4)), uint64(len(s.originals))), unharmed: true}
 	if steptest.Pick(s.Case, "settled", false, false, false, true) {
 		o.key = fmt.Sprint("data/", len(s.originals))
 	}
-	for i, n := range steptest.Pick(s.Case, "chunks", []int{20, 1400, 30}, []int{20, 20, 300}, []int{700, 700}, []int{1100}) {
+	for i, n := range steptest.Pick(s.Case, "chunks", []int{20, 1400, 30}, []int{20, 20, 300}, []int{700, 700}, []int{1100}, []int{1100, 20, 1100, 30}, []int{1020, 30}) {
 		text := strings.Repeat(fmt.Sprintf("%4d.%4d,", len(s.originals), i), n/10)
 		chunk := format.Chunk{Stream: uint64(i + 1), Count: 1, Off: int64(len(o.text)), Len: int64(n), CRC: checksum([]byte(text))}
 		o.chunks, o.text = append(o.chunks, chunk), o.text+text
@@ -201,11 +207,28 @@ func (s *objectSeed) do(op core.Op, isTrue func(r core.Reply, calm bool) bool) {
 	if steptest.Pick(s.Case, "without a machine", false, true) {
 		perform = s.driver.Do
 	}
+	s.begun++
+	endedBefore, renews := s.ended, isRewrite(&op) && !isSlot(op.Obj()) && steptest.Pick(s.Case, "renews its write lease", true, false)
 	s.Go(func() {
 		defer cancel()
 		r := perform(ctx, op)
+		if renews && r.Outcome == core.Refused && r.Val == "" && wallClock() >= op.Until {
+			op.Until = wallClock() + 1<<30
+			s.Locked(func() { s.writes[op.Key].until = op.Until })
+			r = perform(ctx, op)
+		}
 		s.Lock()
 		defer s.Unlock()
+		s.ended++
+		// Budgets, retries at an unknown store and batches of deletes take a while, but nothing needs a timeout.
+		if took, beside := time.Since(began), s.begun-endedBefore; !s.DisturbedSince(s.opened) && took > time.Second+time.Duration(beside)*time.Second/2 {
+			s.Errorf("without a fault nothing may stall, but %s takes %v as one of %d", op, took, beside)
+		}
+		if len(op.Body) > 0 && wallClock() < op.Until-1000 {
+			if _, kept := s.driver.lateBodies.Load(bodyID{&op.Body[0], len(op.Body)}); kept && ctx.Err() == nil {
+				s.Errorf("a body that is not late must not stay in memory, but that of %s does", op)
+			}
+		}
 		if calm := ctx.Err() == nil && !s.DisturbedSince(began); !isTrue(r, calm) {
 			s.Errorf("%s of %+v gets %s %.40q; without a fault: %t", op, op.Body, r.Outcome, r.Val, calm)
 		}
@@ -278,8 +301,8 @@ func (s *objectSeed) drawBody() (body []core.Piece, want string) {
 		switch steptest.Pick(s.Case, "piece", "chunks", "chunks", "literal", "blob") {
 		case "literal":
 			body, want = slices.Concat(body, core.LiteralBody(""), core.LiteralBody("text")), want+"text"
-		case "blob": // Only the first two exist.
-			b := steptest.Pick(s.Case, "blob", [][3]int64{{1, 2, 5}, {3, 0, 5}, {2, 2, 5}, {1, -1, 5}, {1, 2, 99}}...)
+		case "blob": // The first two are intact, and the third is damaged.
+			b := steptest.Pick(s.Case, "blob", [][3]int64{{1, 2, 5}, {3, 0, 5}, {4, 0, 5}, {2, 2, 5}, {1, -1, 5}, {1, 2, 99}}...)
 			p := core.Piece{Kind: core.Blob, Blob: uint64(b[0]), Off: b[1], Len: b[2], CRC: checksum([]byte(seedBlob[2:7]))}
 			body, want = append(body, p), want+seedBlob[2:7]
 		default:
@@ -309,10 +332,11 @@ func (s *objectSeed) write() {
 	if len(body) == 1 && body[0].Kind == core.Range && !isSlot(to) {
 		op = core.CopyPart(to, "upload", 1, body[0], op.Until)
 	}
-	s.writes[to.Key] = w
+	s.writes[to.Key], w.until = w, op.Until
 	s.do(op, func(r core.Reply, calm bool) bool {
 		var absent, damaged, unreadable, invalid bool // some piece is
 		for _, p := range body {
+			damaged, unreadable = damaged || p.Blob == 4, unreadable || p.Blob == 4
 			invalid = invalid || (p.Kind == core.Blob && (p.Blob == 2 || p.Off < 0 || p.Len != 5))
 			if places := append([]core.Obj{p.From}, p.Also...); p.Kind == core.Range {
 				has := func(state core.Outcome) bool {
@@ -335,7 +359,7 @@ func (s *objectSeed) write() {
 		case r.Val == SourceUnavailable:
 			return unreadable || !calm
 		}
-		return invalid || to.Store == "unknown" || wallClock() >= op.Until
+		return invalid || to.Store == "unknown" || wallClock() >= w.until
 	})
 }
 
@@ -348,7 +372,32 @@ func (s *objectSeed) checkCache() {
 	defer c.mu.Unlock()
 	var held int64
 	for _, e := range c.ranges {
-		held += e.Value.(smallRange).size()
+		r := e.Value.(smallRange)
+		held += r.size()
+		o := s.originals[slices.IndexFunc(s.originals, func(o original) bool { return o.key == r.slot.Key })]
+		var start int64
+		for _, chunk := range o.chunks {
+			if chunk.Len >= s.driver.options.Dials.SizeTrigger/32 {
+				start = chunk.Off + chunk.Len
+			}
+		}
+		isOfAFooter := r.start+int64(len(r.bytes)) == o.footer.Off+o.footer.Len // Some reads name other ranges.
+		if isSettled(r.slot) || (isOfAFooter && r.start != start) || int64(cap(r.bytes)) > r.size() {
+			s.Fatalf("the cache must keep only a slot's small range, from %d on, but has %d bytes of %v from %d", start, cap(r.bytes), r.slot, r.start)
+		}
+	}
+	f := &c.footers
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var footers int64
+	for _, e := range f.footers {
+		footers += int64(len(e.Value.(*cachedFooter).reply.Val))
+	}
+	if footers != f.usedBytes || footers > c.maxBytes/16 || len(f.bulk) > sizes.Limit(maxBulkChains, 2) {
+		s.Fatalf("footers must be bounded: %d bytes count as %d, and %d chains are noted", footers, f.usedBytes, len(f.bulk))
+	}
+	if f.recency.Len() != len(f.footers) || c.recency.Len() != len(c.ranges) {
+		s.Fatal("the cache's lists must have what its maps have")
 	}
 	if held != c.held || held+c.reserved > c.maxBytes {
 		s.Fatalf("a cache of %d bytes holds %d, counts %d, and has reserved %d", c.maxBytes, held, c.held, c.reserved)

@@ -53,6 +53,7 @@ func (s *seed) send(ctx context.Context, r serve.Request) (func() (serve.Answer,
 	defer s.Unlock()
 	s.flying, s.sent = s.flying+1, s.sent+1
 	number := s.sent
+	s.checkLayout(r.Chunks)
 	a := serve.Answer{Outcome: serve.Acked}
 	if s.fate == slotStored || s.fate == slotRecovered {
 		a.Acks, a.Place = s.store(r.Chunks)
@@ -79,6 +80,19 @@ func (s *seed) send(ctx context.Context, r serve.Request) (func() (serve.Answer,
 		s.answered = max(s.answered, number)
 		return a, nil
 	}, nil
+}
+
+// checkLayout requires that an auditor finds all streams without a large chunk in one range, at the slot's end.
+func (s *seed) checkLayout(chunks []serve.AppendChunk) {
+	hasLarge := map[uint64]bool{}
+	for _, c := range chunks {
+		hasLarge[c.Stream] = hasLarge[c.Stream] || c.Len >= s.batcher.LargeChunk
+	}
+	for i := 1; i < len(chunks); i++ {
+		if hasLarge[chunks[i].Stream] && !hasLarge[chunks[i-1].Stream] {
+			s.Errorf("streams with a large chunk must come first in a slot: %+v", chunks)
+		}
+	}
 }
 
 func (s *seed) newEpoch() {
