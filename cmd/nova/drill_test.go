@@ -21,7 +21,7 @@ import (
 // an auditor with the alert rules that come with Nova: the alert of the store fires, no other
 // does, and it ends when the store is back.
 func TestTheStoreIsAwayForAMinute(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	t.Parallel()
 	prometheus, err := exec.LookPath("prometheus")
 	if err != nil {

@@ -37,7 +37,7 @@ var instants = []struct {
 // and takes up where it was: at the end no record is missing, none is there
 // twice, and nothing has leaked.
 func TestDemoSurvivesKills(t *testing.T) {
-	tier.Idle(t)
+	tier.Soak(t)
 	t.Parallel()
 	dir := t.TempDir()
 	files, records := texts(t, dir, 200_000)

@@ -73,7 +73,7 @@ func (p *port) lead(to string) {
 // empty bucket of the same name, for a while. Nothing is given up, one line says what is
 // wrong, and the work goes on when the address leads home. Started so, it refuses
 func TestAnAuditorWhoseStoreStrays(t *testing.T) {
-	tier.Processes(t)
+	tier.Soak(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("runs three servers")

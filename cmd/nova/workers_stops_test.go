@@ -33,7 +33,7 @@ open("hang", "w").close()
 
 // Every record is handled, whole, and a stop repeats only the batch that it has interrupted.
 func TestTwentyStopsOfAWorkerWithASlowHandler(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	const stops, streams, perStream, halfABatch = 20, 3, 7500, 500
 	w := newWorkerShell(t)
 	w.must(os.WriteFile(filepath.Join(w.dir, "handler.py"), []byte(slowHandler), 0o600))

@@ -86,7 +86,7 @@ func shipper(t *testing.T, server, token string, lines int) *exec.Cmd {
 
 // One tenant has two producers, a log shipper and a chat. Another has a publisher, and more viewers than places.
 func TestTheRecipesWorkTogetherUnderTheExampleLimits(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	dir, err := os.MkdirTemp("", "recipes") // The path of a socket is bounded.
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })

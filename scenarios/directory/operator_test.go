@@ -97,7 +97,7 @@ func TestWhatAnOperatorSetsLasts(t *testing.T) {
 }
 
 func TestPostgresKeepsWhatAnOperatorSets(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	testWhatAnOperatorSetsLasts(t, true)
 }
 

@@ -148,7 +148,7 @@ func TestARestoreSaysHowToGiveTheBucket(t *testing.T) {
 }
 
 func TestPostgresEndsEachOrderOfTheReadmesSteps(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	for first := range 3 {
 		t.Run(fmt.Sprint("from step ", first+1), func(t *testing.T) {
 			r := newReader(t, true)

@@ -199,7 +199,7 @@ func (l *leaky) plant(t *testing.T) (leaks []savedObject, onlyCopy, committing s
 }
 
 func TestLeaksFailTheShippedScrubAndAreReclaimed(t *testing.T) {
-	tier.Processes(t)
+	tier.Soak(t)
 	l := newLeaky(t)
 	leaks, onlyCopy, committing := l.plant(t)
 	for _, file := range scrubFiles {

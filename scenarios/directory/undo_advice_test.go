@@ -21,7 +21,7 @@ func advised(t *testing.T, output, after string) []string {
 }
 
 func TestTheAdviceAroundAnUndoWorks(t *testing.T) {
-	tier.Processes(t)
+	tier.Soak(t)
 	r := newRig(t)
 	u := undoing{r, r.start(r.server("data")), []string{"--data", r.path("data")}}
 	local := func(args ...string) []string { return append(args, u.cluster...) }

@@ -167,7 +167,7 @@ func TestPostgresConnectionsAreUsedUp(t *testing.T) {
 }
 
 func TestPostgresStatusNamesAnOldSnapshot(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	a := newAdministered(t)
 	a.start(a.server)
 	report, err := a.connectGuest()

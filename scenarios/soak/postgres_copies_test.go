@@ -40,7 +40,7 @@ func TestPostgresPromotesASynchronousStandby(t *testing.T) {
 
 // Nobody restarts the servers, neither after the promotion, nor when the database is emptied.
 func TestPostgresPromotesALaggingStandby(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	p := newPair(t, localDials)
 	standby := p.Postgres.Standby(false)
 	p.flags = append(p.flags, "--postgres", pgtest.URL(p.Postgres, standby))
@@ -90,7 +90,7 @@ func (p *pair) awaitStarts(n int) {
 }
 
 func TestPostgresIsRestoredInPlaceOnlyIfThatIsSafe(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	p := newPair(t, localDials)
 	p.use(p.server())
 	p.must(p.processes[0].Start(p.nova))
@@ -176,7 +176,7 @@ func (p *pair) expectRestores(n int) {
 // A clone that lacks no change is refused while its original runs. Then it takes over, with
 // the records that its original has acknowledged since.
 func TestPostgresIsCloned(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	p := newPair(t)
 	original := p.server()
 	p.must(original.Start(p.nova))

@@ -63,7 +63,7 @@ func (p *pair) expectService() {
 
 // The database comes up without its volume. The intact one returns after a restore has begun. Nobody restarts the servers.
 func TestPostgresIntactDatabaseReturns(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	p := newPair(t, localDials)
 	empty := pgtest.Start(t)
 	p.flags = append(p.flags, "--postgres", pgtest.URL(p.Postgres, empty))

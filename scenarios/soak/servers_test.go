@@ -39,7 +39,7 @@ func expectAppends(t *testing.T, load *fleet.Load) {
 
 // A server of another cluster answers at the address of a stream's leader, and has a stream of the same name.
 func TestPostgresPeerAddressLeadsToAnotherCluster(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	t.Parallel()
 	t.Run("this release", func(t *testing.T) { forwardToAnotherCluster(t, "") })
 	if tier.Selected("soak") {
@@ -91,7 +91,7 @@ func TestPostgresCopyForStagingKeepsItsRecords(t *testing.T) {
 }
 
 func TestPostgresServerWithoutItsBucketStepsAside(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	t.Parallel()
 	c := newTrio(t)
 	victim, other := c.servers[0], c.servers[1]
@@ -133,7 +133,7 @@ func get(t *testing.T, url, token string) (status int, body string) {
 }
 
 func TestPostgresServersThatDisagreeAreReported(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	t.Parallel()
 	c := newTrio(t)
 	a, b := c.servers[0], c.servers[1]

@@ -37,7 +37,7 @@ type unattended struct {
 const unattendedQuotaMiB = 16
 
 func TestServeNeedsNoRestart(t *testing.T) {
-	tier.Processes(t)
+	tier.Soak(t)
 	u := &unattended{served: newServed(t), files: t.TempDir(), trusted: x509.NewCertPool()}
 	u.start()
 	stop := u.load.Offer(50)

@@ -81,7 +81,7 @@ func (f *fixture) upgradeUntil(n int64, o upgrade.Options) (killed bool) {
 }
 
 func TestAKilledMigrationFinishes(t *testing.T) {
-	tier.Processes(t)
+	tier.Soak(t)
 	t.Run("on a snapshot", killAndSetBack)
 	for _, name := range []string{release0, mixed} {
 		for n, killed := *killEvery, true; killed && !t.Failed(); n += *killEvery {
