@@ -143,8 +143,8 @@ func TestStale(t *testing.T) {
 // Deletion comes no earlier than the grace, and at most one bucket later; and the
 // killers of one object within a bucket collapse onto one marker.
 //
-// Spec RC3: Reap-checks' due times are rounded up to 30 seconds, so jobs that drop refs of one object
-// together share a marker
+// Spec RC3: A reap-check is armed at a time that is rounded up to 30 seconds, so jobs that drop refs of
+// one object together share a marker
 func TestGraceEnd(t *testing.T) {
 	d := core.SpecDials()
 	for now := core.Ms(0); now < 3*d.ReapBucket; now += 997 {

@@ -17,8 +17,8 @@ import (
 // chain is trimmed to its cut; the laws hold the deletion of each slot to the
 // grace of its readers.
 //
-// Spec G18: Decommission reaps chain records under standing trim-checks: gate on trimmed = cut,
-// sweep twice
+// Spec G18: A decommission must not delete chain records that trim-checks still need: it waits until
+// the chain is trimmed to its cut, and sweeps twice
 func TestNoRecordGoesUnderATrimCheck(t *testing.T) {
 	r := newRig(t)
 	a, b := drained(r)

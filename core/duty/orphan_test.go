@@ -146,7 +146,7 @@ func (l *lab) onlyIntent() (format.Intent, keys.Settled) {
 //
 // Spec R59: The orphan duty's first request to the store reads the object's end, which also shows
 // whether it exists
-// Spec R61: An intent without an object leaves nothing to delete
+// Spec R61: An intent whose object was never written is resolved without deleting an object
 // Spec R62: The orphan duty deletes an object without a readable footer as an unfinished upload,
 // unless a ref points to it
 // Spec R63: The orphan duty deletes a complete object to which no ref points

@@ -192,7 +192,7 @@ func TestSettleResolves(t *testing.T) {
 // Spec ST11: A chain gets one cut: a settler that finds none fences the chain and proposes one, and
 // all use the first that is stored
 // Spec ST18: Any process can finish a crashed settlement, and keeps the cut if one is stored
-// Spec G22: Self-armed clocks multiply: re-arm and resolve in one transaction
+// Spec G22: A marker that arms itself again must not multiply: one transaction arms and resolves it
 func TestSettleConvergesAfterEveryCut(t *testing.T) {
 	tier.Long(t)
 	l := settleWorld(t)

@@ -98,8 +98,8 @@ func choose(t testing.TB, d *core.Dials, c Candidates) Window {
 	return w
 }
 
-// Spec R5: Each output reads the footer of a source at most once, however many chunks it takes from
-// there
+// Spec R5: An output asks for a source's footer at most once for each ref, however many chunks it takes
+// from there, and the cache answers repeats
 // Spec R6: A settle rewrite copies the records that the stream still has in the chain's slots, also
 // those of later batches
 // Spec R4, SR20.

@@ -212,8 +212,8 @@ func (slowDown) Throttled() bool { return true }
 // Above 100 requests a second the store answers 503. The driver settles near this rate,
 // and few requests are wasted.
 //
-// Spec R14: Every write counts against the request budget, and so does every read that no cache
-// served
+// Spec R14: Every write of a rewrite counts against the request budget, and so does every read of its
+// sources that no cache served
 // Spec C31: 503 for everything above 100 requests a second: the auditor settles near it, and the
 // serving side's latency is not what pays.
 // Spec L7.

@@ -19,6 +19,8 @@ func slotAt(f *fakeStore, key string, bytes string) (body string, w format.Foote
 }
 
 // A footer is read from the store once, until its object turns out to be gone.
+//
+// Spec R5.
 func TestFootersAreReadOnce(t *testing.T) { synctest.Test(t, testFootersAreReadOnce) }
 
 func testFootersAreReadOnce(t *testing.T) {

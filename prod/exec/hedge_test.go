@@ -55,6 +55,7 @@ func (s *scriptedStore) driver(t *testing.T) *Driver {
 	return d
 }
 
+// Spec R14.
 func TestSlowRequestsAreSentAgain(t *testing.T) {
 	const ms, usual, never, warm = time.Millisecond, 30 * time.Millisecond, time.Hour, 10
 	slot := core.Obj{Store: "s", Key: keys.Slot("star", 1, 0)}
@@ -95,8 +96,13 @@ func TestSlowRequestsAreSentAgain(t *testing.T) {
 			for range warm {
 				d.Do(t.Context(), c.op)
 			}
+			budget, charged := newCountedBudget()
+			d.stores["s"].requests = budget
 			began := time.Now()
 			got := d.Do(t.Context(), c.op).Outcome
+			if n := charged(); n != c.copies {
+				t.Errorf("%s: %d requests are charged, want %d", c.name, n, c.copies)
+			}
 			if took := time.Since(began).Round(ms); got != c.want || took > c.took || took < c.took-25*ms || s.sent.Load()-warm != c.copies || s.flying.Load() != 0 {
 				t.Errorf("%s: %s after %v and %d copies, of which %d are in flight", c.name, got, took, s.sent.Load()-warm, s.flying.Load())
 			}
