@@ -65,6 +65,7 @@ type storedObject struct {
 
 func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 	s := &seed{Case: c, objects: map[string]*storedObject{}}
+	c.Recovery = 10 * time.Second
 	c.Latency = steptest.Pick(c, "latency", 0, time.Millisecond)
 	config := Config{
 		URL: "http://store.invalid", Transport: s, Buckets: []string{"bucket"}, Credentials: seedPair,

@@ -20,6 +20,7 @@ import (
 func TestSeedsOfJoinedRequests(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &rowSeed{Case: c, rows: seedRows{}, txns: map[string]*seedTxn{}}
+		c.Recovery = 10 * time.Second
 		c.Latency = steptest.Pick(c, "latency", time.Millisecond, 0)
 		o := Options{Dials: core.SpecDials(), Meta: s, Stores: map[core.Store]ObjectStore{"a": nil}, Log: slog.New(slog.DiscardHandler)}
 		joins, delay := steptest.Pick(c, "joins", true, true, false), steptest.Pick(c, "delay", 0, time.Millisecond)

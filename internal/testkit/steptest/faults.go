@@ -1,6 +1,7 @@
 package steptest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -76,9 +77,28 @@ func (c *Case) ageFaults(steps int) {
 // Disturb notes a fault that the test has injected itself. The mutex is held.
 func (c *Case) Disturb() { c.disturbed = time.Now() }
 
-// DisturbedSince reports whether a fault has failed or delayed a call at or after a time. The mutex is held.
+// DisturbedSince reports whether a fault has failed or delayed a call at or after a time, and so excuses an
+// operation that began then and ends now. The excuse lapses; see Case.Recovery. The mutex is held.
 func (c *Case) DisturbedSince(t time.Time) bool {
-	return !c.disturbed.Before(t) || slices.ContainsFunc(c.faults, func(f *fault) bool { return f.delays })
+	last := c.lastFault()
+	return !last.Before(t) && time.Since(last) <= cmp.Or(c.Recovery, time.Minute)
+}
+
+// lastFault returns when a fault last failed or delayed a call.
+func (c *Case) lastFault() time.Time {
+	if slices.ContainsFunc(c.faults, func(f *fault) bool { return f.delays }) {
+		return time.Now()
+	}
+	return c.disturbed
+}
+
+// checkRecovery judges a client that has just returned.
+func (c *Case) checkRecovery(began time.Time) {
+	c.Lock()
+	defer c.Unlock()
+	if last := c.lastFault(); !last.Before(began) && time.Since(last) > c.Recovery {
+		c.Errorf("a client must return within %v of the last fault: it takes %v", c.Recovery, time.Since(last))
+	}
 }
 
 // faultOf returns the fault that hits a call, or no mode.

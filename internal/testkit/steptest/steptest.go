@@ -33,6 +33,9 @@ type Case struct {
 	sync.Mutex
 	Latency time.Duration // of a call, each way; set it before the first
 	Steps   int           // that Run draws on average, if fewer than 90
+	// Recovery is how long after a fault a client that has met it may still run. If it is 0, clients may run on, and
+	// DisturbedSince excuses them for a minute.
+	Recovery time.Duration
 
 	began     time.Time
 	schedule  uint64
@@ -162,7 +165,11 @@ func (c *Case) Go(client func()) {
 	go func() {
 		defer c.clients.Add(-1)
 		defer c.failOnPanic()
+		began := time.Now()
 		client()
+		if c.Recovery > 0 {
+			c.checkRecovery(began)
+		}
 	}()
 }
 

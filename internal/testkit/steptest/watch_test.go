@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -66,4 +67,17 @@ func TestCoverageNamesWhatNoCaseHasDrawn(t *testing.T) {
 	if got, want := v.missing([]string{"met", "unmet"}), []string{"Limits.Fixed", "config.Unset", "unmet"}; !slices.Equal(got, want) {
 		t.Errorf("%q are missing, want %q", got, want)
 	}
+}
+
+func TestTheExcuseOfAFaultLapses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, began := &Case{Recovery: time.Second}, time.Now()
+		c.Disturb()
+		for _, want := range []bool{true, false} {
+			time.Sleep(time.Second)
+			if c.DisturbedSince(began) != want {
+				t.Errorf("after %v, a fault excuses: %t", time.Since(began), !want)
+			}
+		}
+	})
 }
