@@ -81,6 +81,11 @@ func Open(ctx context.Context, c Config) (*Database, error) {
 	if err != nil {
 		return nil, err
 	}
+	return d.start(ctx)
+}
+
+// start checks the server, and begins the database's own jobs.
+func (d *Database) start(ctx context.Context) (*Database, error) {
 	if err := d.prepare(ctx); err != nil {
 		d.Close()
 		return nil, fmt.Errorf("PostgreSQL (%s): %w", d, explain(err))

@@ -1,6 +1,8 @@
 package pgmeta
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,33 +29,54 @@ const works, isDown, hangs = "", "down", "hangs"
 // simulatedServer gives a pool connections in simulated time.
 type simulatedServer struct {
 	*Database
-	answer func(args [][]byte) (numbers []int64, breaks bool) // of a query, a row for each
+	answer  func(sql string, args []byte) (numbers []int64, breaks bool) // of a query, a row for each
+	script  func(sql string) (_ pgproto3.BackendMessage, takes time.Duration)
+	onClose func(*conn) // is called with mu held, for a connection that has had a query
 
 	mu        sync.Mutex
 	condition string
 	limit     int
+	changed   time.Time           // one of those two
 	open      map[*conn]time.Time // since when
 
 	logins    []time.Time
 	refusedAt time.Time   // since when every login has been refused; or zero
 	retries   []time.Time // the logins that have begun since
+
+	lastRefusal time.Time
+	loginsEnd   time.Time            // of all that have begun
+	outcomes    map[string]time.Time // when a login has last ended with each condition
 }
 
-func newSimulatedServer(ctx context.Context) *simulatedServer {
-	d, err := newDatabase(Config{URL: "postgres://nova:unused@server.invalid/nova?sslmode=disable", Log: quiet})
+func newSimulatedServer(ctx context.Context, c Config) *simulatedServer {
+	c.URL, c.Log = "postgres://nova:unused@server.invalid/nova?sslmode=disable", cmp.Or(c.Log, quiet)
+	d, err := newDatabase(c)
 	if err != nil {
 		panic(err)
 	}
 	context.AfterFunc(ctx, d.end)
-	s := &simulatedServer{Database: d, limit: 100, open: map[*conn]time.Time{}}
-	s.pool.login, s.answer = s.login, func([][]byte) ([]int64, bool) { return nil, false }
+	s := &simulatedServer{Database: d, limit: 100, open: map[*conn]time.Time{}, outcomes: map[string]time.Time{}, onClose: func(*conn) {}}
+	s.pool.login, s.answer = s.login, func(string, []byte) ([]int64, bool) { return nil, false }
 	return s
 }
 
 func (s *simulatedServer) set(condition string, limit int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.condition, s.limit = condition, limit
+	s.condition, s.limit, s.changed = condition, limit, time.Now()
+}
+
+// refusalEndsWithin is how long a pool may need to notice that: a pause, and a login that hangs.
+const refusalEndsWithin = 9 * time.Second
+
+// calmFor returns for how long any new login has succeeded, and the pool has known that.
+func (s *simulatedServer) calmFor() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.condition != works || s.limit < 100 {
+		return -1
+	}
+	return min(time.Since(s.changed), time.Since(s.lastRefusal)-refusalEndsWithin)
 }
 
 func (s *simulatedServer) login(ctx context.Context) (*conn, error) {
@@ -62,17 +86,20 @@ func (s *simulatedServer) login(ctx context.Context) (*conn, error) {
 	if !s.refusedAt.IsZero() && time.Now().After(s.refusedAt) {
 		s.retries = append(s.retries, time.Now())
 	}
-	s.mu.Unlock()
 	if condition == hangs {
 		takes = connectTimeout
 	}
+	s.loginsEnd = time.Now().Add(max(takes, time.Until(s.loginsEnd)))
+	s.mu.Unlock()
 	_ = wait.Sleep(ctx, takes) // The pool notices its own end.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if condition == works && len(s.open) >= s.limit {
 		condition = codeTooMany
 	}
+	s.outcomes[condition] = time.Now()
 	if condition != works && condition != isDown && condition != hangs {
+		s.lastRefusal = time.Now()
 		if s.refusedAt.IsZero() {
 			s.refusedAt = time.Now()
 		}
@@ -89,24 +116,32 @@ func (s *simulatedServer) login(ctx context.Context) (*conn, error) {
 	return s.accept(), nil
 }
 
-// serve answers queries. Scripts wait for a lock in vain.
-func (s *simulatedServer) serve(socket net.Conn) {
+func (s *simulatedServer) serve(socket net.Conn, queried *atomic.Bool) {
 	defer func() { _ = socket.Close() }()
-	backend := pgproto3.NewBackend(socket, socket)
+	backend, sql := pgproto3.NewBackend(socket, socket), ""
 	for message, err := backend.Receive(); err == nil; message, err = backend.Receive() {
 		switch m := message.(type) {
+		case *pgproto3.Parse:
+			sql = m.Query
+			continue
 		case *pgproto3.Bind:
-			numbers, breaks := s.answer(m.Parameters)
+			queried.Store(true)
+			numbers, breaks := s.answer(sql, bytes.Join(m.Parameters, nil))
 			if breaks {
 				return
 			}
 			for _, n := range numbers {
-				backend.Send(&pgproto3.DataRow{Values: [][]byte{bigint(n)}})
+				columns := [][]byte{bigint(n)}
+				if strings.Contains(sql, ".compact(") { // Its count follows the revision.
+					columns = append(columns, bigint(n))
+				}
+				backend.Send(&pgproto3.DataRow{Values: columns})
 			}
 			continue
 		case *pgproto3.Query:
-			time.Sleep(time.Second)
-			backend.Send(&pgproto3.ErrorResponse{Code: codeLockTimedOut})
+			answer, takes := s.script(m.String)
+			time.Sleep(takes)
+			backend.Send(answer)
 		case *pgproto3.Sync:
 		default:
 			continue
@@ -119,11 +154,15 @@ func (s *simulatedServer) serve(socket net.Conn) {
 func (s *simulatedServer) accept() *conn {
 	client, server := net.Pipe()
 	forget := context.AfterFunc(s.life, func() { _ = client.Close() })
-	go s.serve(server)
+	var queried atomic.Bool
+	go s.serve(server, &queried)
 	c := &conn{socket: client, frontend: pgproto3.NewFrontend(client, client), used: time.Now()}
 	c.forget = func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		if queried.Load() {
+			s.onClose(c)
+		}
 		delete(s.open, c)
 		return forget()
 	}
@@ -165,7 +204,7 @@ func TestARefusalIsReportedAndRetriedWithBackoff(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newSimulatedServer(t.Context())
+				s := newSimulatedServer(t.Context(), Config{})
 				s.set(c.code, 100)
 				var served sync.WaitGroup
 				for range c.calls {
@@ -210,92 +249,10 @@ func (s *simulatedServer) loginTimes() []time.Time {
 	return slices.Clone(s.logins)
 }
 
-func TestABurstDoesNotKeepAllConnections(t *testing.T) {
-	for _, c := range []struct {
-		name        string
-		condition   string
-		limit, want int
-	}{
-		{"the pool has used up the limit", works, 10, 1},
-		{"others have used it up", works, 0, fewestKept},
-		{"the password is stale", codePassword, 10, 10},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			s := newSimulatedServer(t.Context())
-			var burst []*conn
-			for range 10 {
-				burst = append(burst, s.take(t))
-			}
-			s.set(c.condition, c.limit)
-			go s.callUntilServed()
-			time.Sleep(time.Second)
-			for _, held := range burst {
-				s.pool.give(held)
-			}
-			for range 3 * idleFor / upkeepEvery {
-				time.Sleep(upkeepEvery)
-				s.callUntilServed()
-			}
-			synctest.Wait()
-			equal(t, "connections if "+c.name, len(s.open), c.want)
-			equal(t, "a problem if "+c.name, s.StartProblem() != nil, c.want > 1)
-		})
-	}
-}
-
-func TestRenewalsGetTheFirstFreeConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSimulatedServer(t.Context())
-		s.set(works, 1)
-		only := s.take(t)
-		var order []int
-		for i, rank := range []priority{ordinary, ordinary, urgent, ordinary} {
-			go func() {
-				if c, err := s.pool.take(t.Context(), rank); err == nil {
-					order = append(order, i)
-					s.pool.give(c)
-				}
-			}()
-			time.Sleep(time.Second)
-		}
-		s.pool.give(only)
-		synctest.Wait()
-		equal(t, "the order", fmt.Sprint(order), "[2 0 1 3]")
-	})
-}
-
-func TestALoginThatHangsDelaysNoOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSimulatedServer(t.Context())
-		s.set(hangs, 100)
-		go func() { _, _ = s.pool.take(t.Context(), ordinary) }()
-		synctest.Wait()
-		s.set(works, 100)
-		began := time.Now()
-		s.take(t)
-		equal(t, "the time of a second login", time.Since(began), loginTakes)
-	})
-}
-
-func TestConnectionsThatCannotBeReplacedAreKept(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSimulatedServer(t.Context())
-		three := []*conn{s.take(t), s.take(t), s.take(t)}
-		s.set(codePassword, 100)
-		s.checkStart()
-		three[2].broken, three[2].silent = true, true
-		for _, c := range three {
-			s.pool.give(c)
-		}
-		time.Sleep(10 * idleFor)
-		equal(t, "both that work are kept", slices.Equal([]*conn{s.take(t), s.take(t)}, three[:2]), true)
-	})
-}
-
 func TestATimeoutClosesTheOtherConnectionsOnlyIfTheyCanBeReplaced(t *testing.T) {
 	for condition, kept := range map[string]bool{works: false, codePassword: true, codeTooMany: true} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newSimulatedServer(t.Context())
+			s := newSimulatedServer(t.Context(), Config{})
 			idle, slow := s.take(t), s.take(t)
 			s.set(condition, 100)
 			slow.broken, slow.silent = true, true
@@ -312,41 +269,5 @@ func TestOnlyARefusalIsBackedOff(t *testing.T) {
 		err := new(Config).explainLogin(&pgconn.PgError{Code: code})
 		equal(t, code+" is a refusal", isRefusal(err), want)
 		equal(t, code+" is worth waiting for", errors.Is(err, ErrUnavailable), true)
-	}
-}
-
-func TestCompactionsFollowTheirWork(t *testing.T) {
-	for _, c := range []struct {
-		name               string
-		history            time.Duration
-		reads, more, fails bool
-		want               int // in five minutes
-	}{
-		{name: "the default history", history: DefaultHistory, want: 10},
-		{name: "a long one", history: time.Hour, want: 10},
-		{name: "a short one", history: 50 * time.Second, want: 60},
-		{name: "a reader", history: DefaultHistory, reads: true, want: 300},
-		{name: "a backlog", history: DefaultHistory, more: true, want: 300},
-		{name: "a failure", history: DefaultHistory, fails: true, want: 300},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			d, calls := &Database{config: Config{History: c.history}}, 0
-			job := d.paced(func() (bool, error) {
-				calls++
-				d.read.take()
-				if c.fails {
-					return false, ErrUnavailable
-				}
-				return c.more, nil
-			})
-			for range 300 {
-				time.Sleep(upkeepEvery)
-				if c.reads {
-					d.read.note(7)
-				}
-				_, _ = job()
-			}
-			equal(t, "compactions with "+c.name, calls, c.want)
-		})
 	}
 }
