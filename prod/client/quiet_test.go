@@ -60,46 +60,6 @@ func (r *rebooting) stream(options ...client.Option) *client.Stream {
 	return connect(r.t, "server.invalid", append(options, client.Over(over))...).Stream(basin, "s")
 }
 
-func TestAFollowerWaitsForTheFirstRecordOfItsTime(t *testing.T) {
-	for name, c := range map[string]struct {
-		empty bool
-		since time.Duration
-		want  []string
-	}{
-		"quiet stream":  {false, -10 * time.Minute, numbers(0, 2)},
-		"empty stream":  {true, -10 * time.Minute, numbers(0, 2)},
-		"time to come":  {false, 3500 * time.Millisecond, numbers(3, 5)},
-		"recent record": {false, -2 * time.Hour, []string{"old", "0"}},
-	} {
-		withRebooting(t, func(t *testing.T, r *rebooting) {
-			s := r.stream()
-			add := func(body string) {
-				if _, err := s.Append(t.Context(), client.Batch{Records: []client.Record{client.Text(body)}}); err != nil {
-					t.Error(err)
-				}
-			}
-			if !c.empty {
-				add("old")
-			}
-			time.Sleep(time.Hour)
-			var producer sync.WaitGroup
-			defer producer.Wait()
-			producer.Go(func() {
-				for _, body := range numbers(0, 6) {
-					time.Sleep(time.Second)
-					add(body)
-				}
-			})
-			if got := bodies(t, s, client.Since(time.Now().Add(c.since)), client.Follow(), client.Count(2)); !slices.Equal(got, c.want) {
-				t.Errorf("%s: %q, want %q", name, got, c.want)
-			}
-			if got := bodies(t, s, client.Since(time.Now().Add(time.Hour)), client.FollowUntil(time.Now().Add(time.Minute))); len(got) > 0 {
-				t.Errorf("%s: %q before the time", name, got)
-			}
-		})
-	}
-}
-
 func TestAnIdleWriterKeepsItsPatienceForTheNextRestart(t *testing.T) {
 	withRebooting(t, func(t *testing.T, r *rebooting) {
 		var waits atomic.Int64

@@ -21,14 +21,20 @@ import (
 	"nova/prod/wiring"
 )
 
+// processes are the two servers that clients dial.
+type processes struct {
+	*steptest.Case
+	start     func(name string)
+	kills     map[string]func() // of those that run
+	listeners sync.Map          // *memstores.Listener by address
+}
+
 // cluster is two servers with the dials of production, on stores in memory.
 type cluster struct {
-	*steptest.Case
-	meta      *memstores.Stores
-	bucket    *memstores.Directory
-	kills     map[string]func() // of the servers that run
-	lives     int
-	listeners sync.Map // *memstores.Listener by address
+	processes
+	meta   *memstores.Stores
+	bucket *memstores.Directory
+	lives  int
 
 	recordsFetched, streamRowsWritten atomic.Int64
 }
@@ -36,7 +42,8 @@ type cluster struct {
 var serverNames = []string{"a", "b"}
 
 func newCluster(c *steptest.Case) *cluster {
-	cl := &cluster{Case: c, kills: map[string]func(){}}
+	cl := &cluster{}
+	cl.Case, cl.kills, cl.start = c, map[string]func(){}, cl.startServer
 	cl.useStores(map[string]string{})
 	_, err := daemon.Init(c.Context(), cl.config(), daemon.InitOptions{Name: "test"})
 	cl.must(err)
@@ -44,7 +51,7 @@ func newCluster(c *steptest.Case) *cluster {
 	return cl
 }
 
-func (cl *cluster) must(err error) {
+func (cl *processes) must(err error) {
 	cl.Helper()
 	if err != nil {
 		cl.Fatal(err)
@@ -90,7 +97,7 @@ func (cl *cluster) config() daemon.Config {
 	}
 }
 
-func (cl *cluster) dial(ctx context.Context, _, address string) (net.Conn, error) {
+func (cl *processes) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	if listener, ok := cl.listeners.Load(address); ok {
 		if conn, err := listener.(*memstores.Listener).Dial(ctx, nil); err == nil {
 			return conn, nil
@@ -99,12 +106,12 @@ func (cl *cluster) dial(ctx context.Context, _, address string) (net.Conn, error
 	return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 }
 
-func (cl *cluster) transport() *http.Transport {
+func (cl *processes) transport() *http.Transport {
 	return &http.Transport{DialContext: cl.dial, DisableCompression: true}
 }
 
-// startAll starts the servers that do not run. Their stars have new names, and so settle nothing of the old ones.
-func (cl *cluster) startAll() {
+// startAll starts the servers that do not run.
+func (cl *processes) startAll() {
 	for _, name := range serverNames {
 		if cl.kills[name] == nil {
 			cl.start(name)
@@ -112,7 +119,8 @@ func (cl *cluster) startAll() {
 	}
 }
 
-func (cl *cluster) start(name string) {
+// startServer gives the star a new name, so that it settles nothing of the old one.
+func (cl *cluster) startServer(name string) {
 	ctx, cancel := context.WithCancel(cl.Context())
 	config := cl.config()
 	config.Log = config.Log.With("server", name)
@@ -141,7 +149,7 @@ func (cl *cluster) start(name string) {
 	cl.must(err)
 }
 
-func (cl *cluster) kill(names ...string) {
+func (cl *processes) kill(names ...string) {
 	for _, name := range names {
 		if kill := cl.kills[name]; kill != nil {
 			kill()

@@ -39,6 +39,9 @@ type habits struct {
 	endsPolitely bool // a response that it cuts looks complete
 }
 
+// drops reports whether the proxy's server may discard a part of a session, whatever the client asks for.
+func (h habits) drops() bool { return h.secondHop && !h.fullDuplex }
+
 // idleLimit is shorter than some heartbeats.
 const idleLimit = 7300 * time.Millisecond
 

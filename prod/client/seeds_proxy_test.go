@@ -4,42 +4,49 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
 
+	"nova/internal/testkit/memfs"
+	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
+	"nova/prod/front"
 	"nova/prod/s2"
 )
 
-// Writers, a follower and a worker with endless patience stand behind a proxy of drawn habits, through trims, crashes,
-// restores and the proxy's own answers. The stream holds exactly what was sent, nobody stalls, and both readers get all
-// of it. Only a writer that has had a rival may give up, and only a restored copy ends the follower.
+// Writers, followers and a worker stand behind a proxy of drawn habits, through trims, crashes,
+// restores and the proxy's own answers. The stream holds exactly what was sent, nobody stalls, and the readers get all
+// of it. Only a writer that has had a rival may give up, and only a restored copy ends a follower.
 func TestSeedsBehindAProxy(t *testing.T) {
 	tier.Computing(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newProxySeed(c)
 		defer s.end()
-		steps := map[string]func(){
-			"append": s.append, "compete": s.compete, "crash": s.crash, "lose the route": s.loseRoute, "pause": s.pause,
-			"interfere and crash": func() { steptest.Pick(c, "by", s.trim, s.outliveRival)(); s.crash() },
-			"restore":             func() { s.restore(s.stopAndCopy()) }, "trim": s.trim, "equal lines": s.equalLines,
-		}
-		s.append()
-		for range 1 + c.Below("steps", 5) {
-			steps[steptest.Pick(c, "step", slices.Sorted(maps.Keys(steps))...)]()
-		}
+		c.Steps = 6
+		c.WaitingStep("append", 1, s.append)
+		c.WaitingStep("crash", 1, s.crash)
+		c.WaitingStep("equal lines", 1, s.equalLines)
+		c.WaitingStep("interfere and crash", 1, func() {
+			c.OneOf("by", map[string]func(){"a trim": s.trim, "a rival": s.outliveRival})
+			s.crash()
+		})
+		c.WaitingStep("compete", 1, s.compete)
+		c.WaitingStep("follow", 1, s.addFollower)
+		c.WaitingStep("lose the route", 1, s.loseRoute)
+		c.WaitingStep("restore", 1, s.restore)
+		c.WaitingStep("pause", 1, s.pause)
+		c.OneOf("at first", map[string]func(){"append": s.append, "compete": s.compete})
+		c.Run(func() {})
 		s.judge()
 		if c.Below("restore a copy", 3) == 2 {
 			s.restoreCopy()
@@ -48,16 +55,22 @@ func TestSeedsBehindAProxy(t *testing.T) {
 }
 
 type proxySeed struct {
-	*cluster
+	processes
+	store   memoryStore
 	proxy   *proxy
 	ctx     context.Context // of the clients
 	stop    func()
 	direct  *client.Stream
 	pipe    *modelWriter
 	writers []*modelWriter
+	streams int // of equal lines
 
-	readers          sync.WaitGroup
-	follower, worker modelReader // The case's mutex guards them.
+	readers   sync.WaitGroup
+	followers []*follower
+	worker    modelReader // The case's mutex guards it.
+
+	large    int           // bytes that the case may still send in large records
+	patience time.Duration // of the clients; it outlasts each crash
 }
 
 type modelWriter struct {
@@ -94,16 +107,34 @@ func drawHabits(c *steptest.Case) habits {
 
 func newProxySeed(c *steptest.Case) *proxySeed {
 	h := drawHabits(c)
-	s := &proxySeed{cluster: newCluster(c)}
+	s := &proxySeed{store: newMemoryStore(c, 1), large: steptest.Pick(c, "large bytes", 0, 200_000, 0, 600_000)}
+	if h.declares && h.drops() {
+		s.large = 12 << 20
+	}
+	s.Case, s.kills, s.start = c, map[string]func(){}, s.startServer
+	s.patience = steptest.Pick(c, "patience", math.MaxInt64, 40*time.Second)
+	s.startAll()
 	s.proxy = startProxy(c.Context(), h, s.dial)
 	s.ctx, s.stop = context.WithCancel(c.Context())
 	s.direct = s.connect(&http.Transport{DialContext: s.dial, DisableKeepAlives: true}).Stream(basin, "s")
 	s.must(s.direct.Create(s.ctx, s2.StreamConfig{}))
 	s.appendDirectly("to be trimmed")
 	s.pipe = s.newWriter(s.connect(s.proxy.transport()))
-	s.readers.Go(s.follow)
+	s.addFollower()
+	if s.large == 0 { // Then another costs little.
+		s.addFollower()
+	}
 	s.readers.Go(s.work)
 	return s
+}
+
+func (s *proxySeed) startServer(name string) {
+	ctx, kill := context.WithCancel(s.Context())
+	listener := memstores.NewListener(nil)
+	go memstores.Serve(ctx, listener, front.New(front.Config{Service: s.store, Log: s.Logger()}))
+	s.listeners.Store(name+":80", listener)
+	s.kills[name] = func() { kill(); synctest.Wait() }
+	s.Trace("start " + name)
 }
 
 func (s *proxySeed) end() {
@@ -113,49 +144,40 @@ func (s *proxySeed) end() {
 }
 
 func (s *proxySeed) connect(over http.RoundTripper) *client.Client {
-	c, err := client.New(strings.Join(serverNames, ","), client.Over(over), client.Patience(math.MaxInt64), client.OnWait(func(error, time.Duration) {}))
+	c, err := client.New(strings.Join(serverNames, ","), client.Over(over), client.Patience(s.patience), client.OnWait(func(error, time.Duration) {}))
 	s.must(err)
 	return c
 }
 
-func (s *proxySeed) follow() {
-	ended := errors.New("without an error")
-	for records, err := range s.connect(s.proxy.transport()).Stream(basin, "s").ReadBatches(s.ctx, client.Follow()) {
-		if s.Locked(func() { s.follower.take(records...) }); err != nil {
-			ended = err
-		}
-	}
-	s.Locked(func() { s.follower.err = ended })
-}
-
 func (s *proxySeed) work() {
-	folder, err := os.MkdirTemp("", "positions")
-	if err == nil {
-		err = s.connect(s.proxy.transport()).Work(s.ctx, client.Worker{
-			Basin: basin, Prefix: "s", Positions: filepath.Join(folder, "p"), Follow: true, Report: func(client.Notice) {},
-			Handle: func(_ s2.StreamTail, records []s2.SequencedRecord) error {
-				s.Locked(func() { s.worker.take(records...) })
-				return nil
-			},
-		})
-		err = errors.Join(err, os.RemoveAll(folder))
-	}
+	disk := memfs.New(1 << 20).Start(func(memfs.Call, string) error { return nil })
+	err := s.connect(s.proxy.transport()).WorkOn(s.ctx, disk, client.Worker{
+		Basin: basin, Prefix: "s", Positions: "/nova-positions", Follow: true, Report: func(client.Notice) {},
+		Handle: func(_ s2.StreamTail, records []s2.SequencedRecord) error {
+			s.Locked(func() { s.worker.take(records...) })
+			return nil
+		},
+	})
 	s.Locked(func() { s.worker.err = err })
 }
 
 func (s *proxySeed) newWriter(through *client.Client) *modelWriter {
 	w := &modelWriter{Writer: through.Stream(basin, "s").Writer(s.ctx), through: through, prefix: fmt.Sprint("writer ", len(s.writers), ",")}
-	w.mayLoseAnswer = s.proxy.cutsIdle || (s.proxy.declares && s.proxy.secondHop && !s.proxy.fullDuplex)
+	w.mayLoseAnswer = s.proxy.cutsIdle || (s.proxy.declares && s.proxy.drops())
 	s.writers = append(s.writers, w)
 	return w
 }
 
 // add gives each writer some records. Each is filled with one letter, so that parts of two can form a valid batch.
 func (s *proxySeed) add(writers ...*modelWriter) {
-	size := steptest.Pick(s.Case, "bytes", 10, 600_000, 100, 70_000)
+	size := steptest.Pick(s.Case, "bytes", 600_000, 10, 70_000)
+	if size > s.large {
+		size = 100
+	}
 	for range steptest.Pick(s.Case, "records", 1, 3) {
 		for _, w := range writers {
 			w.add(size)
+			s.large -= size
 		}
 	}
 }
@@ -223,28 +245,41 @@ func (s *proxySeed) outliveRival() {
 	s.pipe.hasRival, s.pipe.hadRival = false, true
 }
 
-// equalLines has two slow writers take turns with the same line, in a stream of their own, until the servers crash.
+// equalLines has a writer and another producer append the same line to a stream of their own. Between the lines the
+// stream is trimmed, and servers crash before or after they have stored one.
 func (s *proxySeed) equalLines() {
-	stream := s.connect(s.proxy.transport()).Stream(basin, fmt.Sprint("equal", time.Now().UnixNano()))
-	s.must(stream.Create(s.ctx, s2.StreamConfig{}))
-	writers := []*client.Writer{stream.Writer(s.ctx), stream.Writer(s.ctx)}
-	for turn, line := range []string{"a", "b", "c", "d", "ok", "ok"} { // First each must have noticed the other.
-		_ = errors.Join(writers[turn%2].Add(client.Text(line)), writers[turn%2].Flush()) // Close has the error.
+	s.streams++
+	name, line := fmt.Sprint("equal", s.streams), client.Text("ok")
+	other := s.connect(&http.Transport{DialContext: s.dial, DisableKeepAlives: true}).Stream(basin, name)
+	s.must(other.Create(s.ctx, s2.StreamConfig{}))
+	w := s.connect(s.proxy.transport()).Stream(basin, name).Writer(s.ctx)
+	s.must(errors.Join(w.Add(line), w.Flush()))
+	ofOthers, hasRival := uint64(0), false
+	for range 1 + s.Below("lines", 4) {
 		time.Sleep(2 * time.Second)
-	}
-	s.kill(serverNames...)
-	_ = writers[0].Add(client.Text("ok"))
-	s.crash()
-	var least, most uint64
-	for _, w := range writers {
-		if err := w.Close(); !errors.Is(err, client.ErrUndecided) {
-			s.must(err)
+		for _, by := range strings.Fields(steptest.Pick(s.Case, "others", "line", "trim", "", "trim line", "line trim")) {
+			record := map[string]client.Record{"line": line, "trim": {Record: s2.Command{Name: s2.Trim, First: 1}.Record()}}[by]
+			if by == "line" && !hasRival { // A writer can beware only of a producer that it has noticed.
+				record, hasRival = client.Text("first"), true
+			}
+			s.must(errorOf(other.Append(s.ctx, client.Batch{Records: []client.Record{record}})))
+			ofOthers++
 		}
-		p := w.Progress()
-		least, most = least+p.Records, most+p.Records+p.Undecided
+		_ = w.Add(line) // Close has the error.
+		if after := steptest.Pick(s.Case, "a crash after", 0, 10*time.Millisecond, -1); after >= 0 {
+			s.pipe.mayLoseAnswer = true
+			time.Sleep(after)
+			s.kill(serverNames...)
+			s.startAll()
+		}
+		_ = w.Flush()
 	}
-	if tail, err := stream.Tail(s.ctx); err != nil || tail.SeqNum < least || tail.SeqNum > most {
-		s.Fatalf("each acknowledged line must be stored, also among equal ones: %d are for %d to %d (%v)", tail.SeqNum, least, most, err)
+	if err := w.Close(); !errors.Is(err, client.ErrUndecided) || ofOthers == 0 {
+		s.must(err)
+	}
+	tail, err := other.Tail(s.ctx)
+	if p, n := w.Progress(), tail.SeqNum-ofOthers; err != nil || n < p.Records || n > p.Records+p.Undecided {
+		s.Fatalf("each acknowledged line must be stored, also among equal ones: %d are for %+v (%v)", n, p, err)
 	}
 }
 
@@ -265,6 +300,7 @@ func (s *proxySeed) crash() {
 	s.proxy.ownStatus.Store(0)
 	s.startAll()
 	s.flush(s.pipe)
+	time.Sleep(time.Second) // Every client is back before the next outage.
 }
 
 func (s *proxySeed) loseRoute() {
@@ -273,20 +309,20 @@ func (s *proxySeed) loseRoute() {
 	s.crash()
 }
 
-func (s *proxySeed) stopAndCopy() (objects map[string]string) {
+// restore begins a generation that has all records. Idle clients meet the outage too.
+func (s *proxySeed) restore() {
 	s.pipe.mayLoseAnswer = true
 	s.kill(serverNames...)
-	s.Locked(func() { objects = maps.Clone(s.bucket.Objects) })
-	return objects
+	s.store.generation++
+	s.pause()
+	s.startAll()
+	s.pause()
 }
 
 // judgeStored compares every stored byte with what was sent, and returns the records and their number by writer.
 func (s *proxySeed) judgeStored() (records []string, counts []int) {
 	var stored modelReader
-	for r, err := range s.direct.Read(s.ctx) {
-		s.must(err)
-		stored.take(r)
-	}
+	stored.take(s.store.records()...)
 	counts = make([]int, len(s.writers))
 	for _, body := range stored.got {
 		i := slices.IndexFunc(s.writers, func(w *modelWriter) bool { return strings.HasPrefix(body, w.prefix) })
@@ -306,32 +342,33 @@ func (s *proxySeed) judge() {
 			s.Fatalf("a writer must know what is stored: %s has %+v, and %d are", w.prefix, p, n)
 		}
 	}
+	s.judgeFollowers(s.store.records(), nil)
+	s.judgeSessions()
 	s.Locked(func() {
-		for i, r := range []modelReader{s.follower, s.worker} {
-			if r.err != nil || !slices.Equal(r.got, stored) {
-				s.Fatalf("a reader must go on, and get each record once: the %s has %d for %d, and has ended: %v",
-					[]string{"follower", "worker"}[i], len(r.got), len(stored), r.err)
-			}
+		if s.worker.err != nil || !slices.Equal(s.worker.got, stored) {
+			s.Fatalf("a worker must go on, and get each record once: it has %d for %d, and has ended: %v", len(s.worker.got), len(stored), s.worker.err)
 		}
 	})
 }
 
-// restoreCopy goes back to before the follower's last record, and keeps the follower away while the stream grows again.
-func (s *proxySeed) restoreCopy() {
-	objects := s.stopAndCopy()
-	s.startAll()
-	s.appendDirectly("not in the copy")
-	time.Sleep(30 * time.Second)
-	s.proxy.ownStatus.Store(http.StatusNotFound)
-	s.restore(objects)
-	for range steptest.Pick(s.Case, "appends", 3, 1, 0) {
-		s.appendDirectly("after the restore")
+// judgeSessions requires that a client uses sessions where they pass, and soon stops trying them where they stall.
+func (s *proxySeed) judgeSessions() {
+	h, stream := s.proxy.habits, s.pipe.through.Stream(basin, "last")
+	s.must(stream.Create(s.ctx, s2.StreamConfig{}))
+	sessions, singles, w := s.proxy.sessions.Load(), s.proxy.singles.Load(), stream.Writer(s.ctx)
+	var took time.Duration
+	for range 8 {
+		began := time.Now()
+		s.must(errors.Join(w.Add(client.Text("x")), w.Flush()))
+		took += time.Since(began)
 	}
-	s.proxy.ownStatus.Store(0)
-	time.Sleep(30 * time.Second)
-	s.Locked(func() {
-		if last := s.follower.got[len(s.follower.got)-1]; !errors.Is(s.follower.err, client.ErrDiverged) || last != "not in the copy" {
-			s.Fatalf("a follower must report a restored copy: after %.20q it has the error %v", last, s.follower.err)
-		}
-	})
+	s.must(w.Close())
+	sessions, singles = s.proxy.sessions.Load()-sessions, s.proxy.singles.Load()-singles
+	isKnownProxy, passes := (h.namesItself || h.namesClient) && !h.declares, h.holds == holdsNothing && !h.drops()
+	switch {
+	case isKnownProxy && s.proxy.sessions.Load() > 0, sessions > 3, took > 17*time.Second:
+		s.Fatalf("sessions must be avoided where they may not pass: 8 records take %d sessions and %v", sessions, took)
+	case !isKnownProxy && passes && singles > 0 && !s.writers[0].mayLoseAnswer:
+		s.Fatalf("sessions must be used where they pass: 8 records take %d single requests", singles)
+	}
 }

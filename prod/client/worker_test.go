@@ -26,12 +26,11 @@ type stub struct {
 	positions, servers string
 
 	sync.Mutex
-	cluster     string
-	tails       map[string]uint64 // as listed; each stream has five more records
-	listRefusal error
-	refuse      func(stream string, from uint64) error
-	reads       map[string]int
-	events      []string // deliveries and notices
+	cluster string
+	tails   map[string]uint64 // as listed; each stream has five more records
+	refuse  func(stream string, from uint64) error
+	reads   map[string]int
+	events  []string // deliveries and notices
 }
 
 func withStub(t *testing.T, tails map[string]uint64, test func(*stub)) {
@@ -43,9 +42,6 @@ func withStub(t *testing.T, tails map[string]uint64, test func(*stub)) {
 }
 
 func (s *stub) RoundTrip(r *http.Request) (*http.Response, error) {
-	if strings.HasPrefix(r.Header.Get("If-Match"), "hanging") {
-		return frozenServer{}.RoundTrip(r)
-	}
 	s.Lock()
 	defer s.Unlock()
 	w := httptest.NewRecorder()
@@ -71,7 +67,7 @@ func (s *stub) answer(r *http.Request) (s2.Media, []byte, error) {
 			page.Streams = append(page.Streams, s2.StreamTail{StreamInfo: s2.StreamInfo{Name: name}, ID: name, MinTail: &tail, LastTimestamp: tail - 1})
 		}
 		body, err := json.Marshal(page)
-		return s2.JSON, body, errors.Join(err, s.listRefusal)
+		return s2.JSON, body, err
 	}
 	name := r.Header.Get("If-Match")
 	s.reads[name]++
@@ -105,11 +101,9 @@ func (s *stub) locked(do func()) {
 }
 
 // follow runs a worker until the test ends.
-func (s *stub) follow() (ended chan error) {
-	ended = make(chan error, 1)
-	go func() { ended <- s.work(s.Context(), true) }()
+func (s *stub) follow() {
+	go func() { _ = s.work(s.Context(), true) }() // The events show an early end.
 	s.Cleanup(synctest.Wait)
-	return ended
 }
 
 // wantEvents requires that the events since the last call contain some texts, one each and in order.
@@ -128,28 +122,6 @@ func (s *stub) wantError(err error, text string) {
 	if !strings.Contains(fmt.Sprint(err), text) {
 		s.Errorf("the error is %v, want %q", err, text)
 	}
-}
-
-func TestAWorkerSkipsGapsAndStopsAtTheListedTail(t *testing.T) {
-	withStub(t, map[string]uint64{"s": 1}, func(s *stub) {
-		s.wantError(s.work(s.Context(), false), "<nil>")
-		s.wantEvents("records 0 to 0 were trimmed")
-		s.tails["s"] = 8
-		s.refuse = func(_ string, from uint64) error {
-			if from > 4 {
-				return nil
-			}
-			return &s2.Error{Status: http.StatusGone, Code: s2.CodeLost, Lost: &s2.LostRange{First: 2, Last: 4}}
-		}
-		s.wantError(s.work(s.Context(), false), "<nil>")
-		s.wantEvents("records 1 to 1 were trimmed", "records 2 to 4 are permanently lost", "s 5-7")
-
-		s.tails["s"] = 6 // The metastore has fallen back, and the records are still there.
-		s.wantError(s.work(s.Context(), false), "<nil>")
-		s.tails["s"] = 9
-		s.wantError(s.work(s.Context(), false), "<nil>")
-		s.wantEvents("s 8-8")
-	})
 }
 
 func TestAWorkerRefusesAnotherClusterAndOldServers(t *testing.T) {
@@ -193,38 +165,4 @@ func TestAStreamThatFailsDelaysNoOther(t *testing.T) {
 			s.wantEvents("failing was deleted before records 0 to 2 were read", "s 2500-2500")
 		})
 	}
-}
-
-func TestStreamsThatKeepHangingDelayNoOther(t *testing.T) {
-	tails := map[string]uint64{"s": 3}
-	for i := range 100 {
-		tails[fmt.Sprint("hanging", i)] = 3
-	}
-	withStub(t, tails, func(s *stub) {
-		s.follow()
-		time.Sleep(5 * time.Minute)
-		s.locked(func() { s.events, s.tails["s"] = nil, 4 })
-		time.Sleep(6 * time.Second)
-		s.locked(func() {
-			if !slices.Contains(s.events, "s 3-3") {
-				t.Errorf("the new record is not among the events %q", s.events)
-			}
-		})
-	})
-}
-
-func TestAFollowingWorkerOutlastsAnOutageButNotItsToken(t *testing.T) {
-	withStub(t, map[string]uint64{"s": 3}, func(s *stub) {
-		ended := s.follow()
-		time.Sleep(time.Second)
-		s.locked(func() { s.listRefusal, s.tails["s"] = s2.Errorf(s2.CodeUnavailable, "down"), 4 })
-		time.Sleep(10 * time.Minute)
-		s.locked(func() {
-			s.events, s.listRefusal = slices.CompactFunc(s.events, func(a, b string) bool { return a[:5] == b[:5] }), nil
-		})
-		time.Sleep(30 * time.Second)
-		s.wantEvents("trimmed", "s 2-2", "trying again", "s 3-3")
-		s.locked(func() { s.listRefusal = s2.Errorf(s2.CodeAuthn, "revoked") })
-		s.wantError(<-ended, "revoked")
-	})
 }

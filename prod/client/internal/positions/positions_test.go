@@ -85,23 +85,6 @@ func TestZerosInTheLastSaveOnlyRepeatRecords(t *testing.T) {
 	check(t, f.Close())
 }
 
-func TestAnyDamageToAClosedFileIsRefused(t *testing.T) {
-	f, path := saved(t, 2), filepath.Join(t.TempDir(), "damaged")
-	f.Put(Position{ID: "0", Stream: "u/0", Next: 7})
-	check(t, f.Save())
-	check(t, f.Close())
-	whole := f.content(t)
-	for i := 1; i < len(whole); i++ {
-		flipped := bytes.Clone(whole)
-		flipped[i] ^= 1
-		for _, content := range [][]byte{whole[:i], flipped, append(bytes.Clone(whole), "more\n"...)} {
-			if _, err := reopen(t, path, content); err == nil || !strings.Contains(err.Error(), "name a new file") {
-				t.Fatalf("%q: %v", content, err)
-			}
-		}
-	}
-}
-
 func TestOpenRefuses(t *testing.T) {
 	f, folder := saved(t, 1), t.TempDir()
 	check(t, os.Symlink(f.path, folder+"/link"))

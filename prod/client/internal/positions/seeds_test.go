@@ -1,14 +1,22 @@
 package positions
 
 import (
+	"bufio"
+	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"maps"
+	"math"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"syscall"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"nova/internal/sizes"
 	"nova/internal/testkit/memfs"
 	"nova/internal/testkit/steptest"
 )
@@ -22,7 +30,8 @@ func TestSeedsOfPositions(t *testing.T) {
 		s.open()
 		c.Step("advance", 6, func() {
 			id := c.Below("stream", len(s.current))
-			s.current[id] = Position{ID: fmt.Sprint(id), Stream: "s", Next: s.current[id].Next + 1}
+			s.current[id] = Position{ID: fmt.Sprint(id), Stream: "s", Next: s.current[id].Next + uint64(c.Below("records", 2))}
+			s.current[id].Generation = uint32(c.Below("generation", 2))
 			s.file.Put(s.current[id])
 		})
 		c.Step("save", 4, s.save)
@@ -39,9 +48,20 @@ func TestSeedsOfPositions(t *testing.T) {
 			s.disk.Cut(s.random)
 			s.open()
 		})
+		c.Step("damage", 1, s.damage)
+		c.Step("a second worker", 1, func() {
+			if s.hasFailed { // The first may be dead.
+				return
+			}
+			if _, err := Open(s.operator(), seedPath); err == nil {
+				c.Fatal("a file must have one worker at a time")
+			}
+		})
 		c.Run(func() {})
 	}))
 }
+
+const seedPath = "/nova-positions"
 
 type seed struct {
 	*steptest.Case
@@ -91,9 +111,9 @@ func (s *seed) startProcess() (d memoryDisk) {
 }
 
 func (s *seed) open() {
-	file, err := Open(s.startProcess(), "/nova-positions")
+	file, err := Open(s.startProcess(), seedPath)
 	if err != nil && s.hasFailed {
-		file, err = Open(s.startProcess(), "/nova-positions")
+		file, err = Open(s.startProcess(), seedPath)
 	}
 	if err != nil {
 		s.Fatalf("the positions must open after any fault: %v", err)
@@ -119,6 +139,9 @@ func (s *seed) noteSaved() {
 func (s *seed) save() {
 	if !s.file.Changed() || s.succeeds(s.file.Save()) {
 		s.noteSaved()
+		if lines := bytes.Count(s.content(), []byte("\n")); lines > 1+len(s.current)+sizes.Limit(1000, 4) {
+			s.Fatalf("the file must stay bounded: it has %d lines", lines)
+		}
 		return
 	}
 	for id, p := range s.current {
@@ -137,4 +160,51 @@ func (s *seed) succeeds(err error) bool {
 		s.Fatal(err)
 	}
 	return err == nil
+}
+
+func (s *seed) operator() Disk { return faultless(s.disk) }
+
+func faultless(disk *memfs.Disk) Disk {
+	return memoryDisk{disk.Start(func(memfs.Call, string) error { return nil })}
+}
+
+func (s *seed) content() []byte {
+	file, err := s.operator().OpenFile(seedPath, os.O_RDONLY)
+	if err != nil {
+		s.Fatal(err)
+	}
+	content, err := io.ReadAll(io.NewSectionReader(file, 0, math.MaxInt64))
+	s.succeeds(errors.Join(err, file.Close()))
+	return content
+}
+
+// damage spoils a copy of a closed file, which must then be refused. Zeros after its end are what some file systems
+// leave of a save after a power cut, and must be accepted.
+func (s *seed) damage() {
+	s.callsToFault = 0
+	s.save()
+	if s.hasFailed || s.file.Changed() {
+		return
+	}
+	s.succeeds(s.file.Close())
+	content, disk := s.content(), faultless(memfs.New(1<<20))
+	at, how := len(content)-1-s.Below("before the end", len(content)-1), steptest.Pick(s.Case, "by", "a bit", "a cut", "a line", "a zero", "a torn save")
+	switch how {
+	case "a bit":
+		content[at] ^= 1
+	case "a cut":
+		content = content[:at]
+	case "a line":
+		content = append(content, "more\n"...)
+	case "a zero":
+		content[at] = 0
+	default:
+		content = append(content, "\x00\x00}\n"...)
+	}
+	s.succeeds(appendSynced(disk, seedPath, os.O_CREATE, func(w *bufio.Writer) { _, _ = w.Write(content) }))
+	file, err := Open(disk, seedPath)
+	if (err == nil) != (how == "a torn save") || (err == nil && (file.Cluster != "c" || !maps.Equal(file.all, s.file.all))) {
+		s.Fatalf("all damage but a torn save must be refused: %q gets %v", content, err)
+	}
+	s.open()
 }
