@@ -19,6 +19,7 @@ import (
 // writer is a client that appends.
 type writer struct {
 	*call
+	seed   *seed
 	media  s2.Media
 	prefix string   // of its records
 	sent   []string // the valid ones, before any mistake
@@ -32,13 +33,19 @@ type writer struct {
 
 	sending      time.Duration // the sum of its pauses, at most
 	retryAfterMs string
+	size         int // of the body
+}
+
+func (s *seed) newWriter(media s2.Media) *writer {
+	w := &writer{call: s.newCall("POST"), seed: s, media: media, prefix: fmt.Sprint("w", len(s.calls), "."), paused: true}
+	w.judge, s.writers = w.check, append(s.writers, w)
+	w.Header.Set("Content-Type", w.media.ContentType())
+	w.Header.Set("Accept", s2.JSON.ContentType())
+	return w
 }
 
 func (s *seed) append() {
-	w := &writer{call: s.newCall("POST"), prefix: fmt.Sprint("w", len(s.calls), "."), paused: true}
-	w.media, w.judge = steptest.Pick(s.Case, "media", s2.Session, s2.Text, s2.Session, s2.Protobuf, s2.Lines, s2.JSON), w.check
-	w.Header.Set("Content-Type", w.media.ContentType())
-	w.Header.Set("Accept", s2.JSON.ContentType())
+	w := s.newWriter(steptest.Pick(s.Case, "media", s2.Session, s2.Text, s2.Session, s2.Protobuf, s2.Lines, s2.JSON))
 	single := w.media == s2.JSON || w.media == s2.Protobuf
 	batches := 1
 	if !single {
@@ -71,7 +78,7 @@ func (s *seed) append() {
 	} else if s.rarely("expects 100") {
 		w.Header.Set("Expect", "100-continue")
 	}
-	w.sending = w.pause * time.Duration(len(w.parts))
+	w.sending, w.size = w.pause*time.Duration(max(len(w.parts)-1, 0)), len(body)
 	w.repeatable = w.repeatable && (single || w.media == s2.Session)
 	s.send(w.call, w.take)
 }
@@ -211,7 +218,7 @@ func (w *writer) check(stored []s2.SequencedRecord) error {
 	if len(own) > most || w.err == nil && acknowledged != len(w.sent) {
 		return fmt.Errorf("of %d records, %d are acknowledged and %d stored, where at most %d may be", len(w.sent), acknowledged, len(own), most)
 	}
-	return w.checkRate(len(own))
+	return errors.Join(w.checkRate(len(own)), w.checkPace(own), w.checkWindow(), w.checkStops())
 }
 
 // reader is a client that reads.
@@ -307,6 +314,9 @@ func (r *reader) takeLines(text string) (err error) {
 
 // check requires that the answer is right for one of the tails that the stream had during the request.
 func (r *reader) check(stored []s2.SequencedRecord) (err error) {
+	if !r.revoked.IsZero() && !r.answered.IsZero() && !r.slow && min(r.ended.Sub(r.revoked), r.ended.Sub(r.answered)) > 5*time.Second {
+		return errors.New("it outlives the trust in its token")
+	}
 	if r.media == s2.Text {
 		stored = slices.DeleteFunc(slices.Clone(stored), func(r s2.SequencedRecord) bool { return len(r.Headers) > 0 })
 	}

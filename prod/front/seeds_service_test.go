@@ -20,9 +20,12 @@ import (
 type seedService struct {
 	front.Service
 	front.AccessTokens // Only TokenRights is called.
+	front.Tails        // Only Origin is.
 	seed               *seed
 	index              int
 }
+
+func (seedService) Origin() (string, uint32) { return "cluster", 2 }
 
 // ask is a call to the service that changes nothing.
 func (s *seed) ask(ctx context.Context, name string) error {
@@ -47,6 +50,13 @@ func (v seedService) Open(ctx context.Context, at front.Address, purpose front.P
 	s := v.seed
 	s.Lock()
 	defer s.Unlock()
+	for time.Now().Before(s.leaderAt) {
+		s.Unlock()
+		err := wait.Sleep(ctx, 100*time.Millisecond)
+		if s.Lock(); err != nil {
+			return nil, errTestMove
+		}
+	}
 	if s.leader != v.index {
 		return nil, &front.Elsewhere{URL: "http://" + string(rune('a'+s.leader))}
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,23 +38,41 @@ func TestSeedsOfTheFront(t *testing.T) {
 		steptest.Options(coverage, c, &s.servers[0].config, "Resolver", "Headers", "Tokens", "Location")
 		steptest.Options(coverage, c, &s.limits, "StreamsPerMinute", "StoredBytes") // TestSeedsOfTenants has these.
 		watch := steptest.NewWatch(c, s.servers[0].lives[0], statistics...)
+		c.Steps = 60
+		if s.limits.BytesPerSecond == 0 {
+			c.Recovery = 45 * time.Second // A client may pause for 27 s in all, and wait for memory.
+		}
 		c.Step("append", 5, s.append)
 		c.Pauses(10, time.Millisecond, 30*time.Millisecond, 400*time.Millisecond, 1100*time.Millisecond, 4100*time.Millisecond)
 		c.Step("read", 4, s.read)
-		c.Step("move", 3, s.move)
+		if s.limits.BytesPerSecond > 0 {
+			c.Step("a crowd", 1, s.crowd)
+		}
+		s.isCalm = s.limits.BytesPerSecond == highRate || (s.limits.BytesPerSecond > 0 && s.either("calm")) // Only then can most delays be judged.
+		if !s.isCalm {
+			c.Step("move", 3, s.move)
+		}
 		c.Step("another stream", 1, func() { s.stream += "x" })
-		c.Step("revoke", 1, func() { s.revoked[s.token], s.token = time.Now(), access.NewToken("t") })
+		c.Step("revoke", 1, s.revoke)
 		if s.either("servers stop") {
 			c.Step("stop", 2, s.stop)
 		}
-		if s.either("memory runs out") {
+		if !s.isCalm && s.either("memory runs out") {
 			c.Step("take memory", 2, s.takeMemory)
 		}
-		if s.either("faults") {
+		if !s.isCalm && s.either("faults") {
+			c.Step("no leader", 1, s.loseLeader)
 			c.FaultsIn(2, []string{"append", "read", "tail", "token", "dial"}, steptest.LostRequest, steptest.LostReply, steptest.SlowReply)
 			c.Step("disturb the link", 3, s.disturbLink)
 		}
-		c.Run(func() {})
+		if s.limits.BytesPerSecond == highRate { // Its first crowds meet no debt, and nothing else that delays them.
+			s.store.Latency, c.Steps = 0, 20
+			for range 2 {
+				c.Locked(s.crowd)
+				time.Sleep(1100 * time.Millisecond)
+			}
+		}
+		c.Run(s.sampleMemory)
 		if s.limits.BytesPerSecond > 0 { // A body of lines may still wait, for a client that has left unnoticed.
 			c.Locked(func() { s.revoked[s.token] = time.Now() })
 		}
@@ -93,6 +112,7 @@ type seed struct {
 	revoked       map[string]time.Time
 	tails         map[string]int
 	leader, moves int
+	leaderAt      time.Time       // until when requests wait for one
 	term          context.Context // ends with the next move
 	endTerm       func()
 	impaired      time.Time // until when a server stops, or lacks memory
@@ -100,6 +120,11 @@ type seed struct {
 	piece         int       // the most bytes that the link delivers at once
 	open          int       // streams
 	calls         []*call
+	writers       []*writer
+	isCalm        bool        // only stops disturb the clients
+	uploadsAt     time.Time   // when a crowd began its long bodies
+	mayFillWindow bool        // over four of them have begun slowly and without a length, after which none can be refused
+	lentAt        []time.Time // when appends held memory
 }
 
 type seedServer struct {
@@ -108,6 +133,7 @@ type seedServer struct {
 	handler  http.Handler
 	lives    []*front.State
 	stop     func()
+	stops    []time.Time
 }
 
 const poolSize = 32 << 20
@@ -143,6 +169,7 @@ func newSeed(c *steptest.Case) *seed {
 	for i, name := range []string{"a", "b"} {
 		s.clients[i] = &http.Transport{DialContext: dial, Protocols: new(http.Protocols), DisableCompression: true}
 		s.clients[i].ExpectContinueTimeout = time.Minute
+		s.clients[i].MaxConnsPerHost = i // Concurrent first requests over HTTP/2 would each open their own.
 		s.clients[i].Protocols.SetHTTP1(i == 0)
 		s.clients[i].Protocols.SetUnencryptedHTTP2(i == 1)
 		r := roster.New(roster.Config{ID: name, Meta: meta, Session: rosterSession{meta: meta}, Now: func() core.Ms { return 1 }})
@@ -203,16 +230,29 @@ func (s *seed) move() {
 	s.term, s.endTerm = context.WithCancel(s.Context())
 }
 
+func (s *seed) revoke() { s.revoked[s.token], s.token = time.Now(), access.NewToken("t") }
+
+func (s *seed) loseLeader() {
+	s.move()
+	s.leaderAt = time.Now().Add(6 * time.Second)
+	s.impair(7*time.Second, func() {})
+	if s.either("the token is revoked meanwhile") {
+		time.AfterFunc(400*time.Millisecond, func() { s.Locked(s.revoke) })
+	}
+}
+
 func (s *seed) impair(d time.Duration, end func()) {
 	if until := time.Now().Add(d); until.After(s.impaired) {
 		s.impaired = until
 	}
-	time.AfterFunc(d, func() { s.Locked(end) })
+	s.Disturb()
+	time.AfterFunc(d, func() { s.Locked(func() { s.Disturb(); end() }) })
 }
 
 func (s *seed) stop() {
 	if v := s.servers[s.Below("server", 2)]; v.config.Ending.Err() == nil {
 		v.stop()
+		v.stops = append(v.stops, time.Now())
 		s.impair(time.Second, v.start)
 	}
 }
@@ -264,6 +304,7 @@ func (s *seed) checkAnswers() {
 			s.Errorf("client %d: %v\n%s %v %v ends after %v with: %v", i, err, c.Method, c.URL, c.Header, c.ended.Sub(c.began), c.err)
 		}
 	}
+	s.checkHeldRefusals()
 	if s.open != 0 {
 		s.Errorf("at rest, %d streams are open", s.open)
 	}
@@ -273,12 +314,14 @@ func (s *seed) checkAnswers() {
 type call struct {
 	*http.Request
 	stream, token string
+	version       int  // 0 for HTTP/1, and 1 for HTTP/2
 	mistaken      bool // it must be refused
 	repeatable    bool // a move must not show
 	patience      time.Duration
 	judge         func(stored []s2.SequencedRecord) error
 
 	began, ended, revoked time.Time
+	answered              time.Time // the header has come
 	tailBefore, tailAfter int
 	moves                 int
 	disturbed, limited    bool
@@ -295,6 +338,7 @@ func (s *seed) newCall(method string) *call {
 		c.token, c.limited = s.token, limited
 		r.Header.Set("Authorization", "Bearer "+s.token)
 	}
+	c.version = s.Below("HTTP/2", 2)
 	if s.rarely("through a proxy") {
 		r.Header.Set("X-Forwarded-For", "client")
 	}
@@ -308,12 +352,17 @@ func (s *seed) newCall(method string) *call {
 	if s.key != nil && !c.mistaken {
 		r.Header.Set(s2.EncryptionKeyHeader, s.key.Base64())
 	}
+	if s.rarely("names a generation") {
+		meant := steptest.Pick(s.Case, "generation", "2", "1", "3")
+		r.Header.Set(s2.GenerationHeader, meant)
+		c.mistaken = c.mistaken || meant != "2"
+	}
 	return c
 }
 
 // send has take read the answer, as far as it has come, and return the error in it.
 func (s *seed) send(c *call, take func(answer *http.Response, body []byte) error) {
-	version, moves := s.Below("HTTP/2", 2), s.moves
+	version, moves := c.version, s.moves
 	c.Header.Set("Test-Protocol", fmt.Sprint(version+1))
 	s.calls = append(s.calls, c)
 	s.Go(func() {
@@ -321,6 +370,7 @@ func (s *seed) send(c *call, take func(answer *http.Response, body []byte) error
 		defer cancel()
 		answer, err := s.clients[version].RoundTrip(c.WithContext(ctx))
 		if err == nil {
+			s.checkHeader(c, answer)
 			body, broken := io.ReadAll(answer.Body)
 			err = errors.Join(take(answer, body), broken)
 			_ = answer.Body.Close() // It was read to its end.
@@ -333,6 +383,18 @@ func (s *seed) send(c *call, take func(answer *http.Response, body []byte) error
 		c.err, c.ended, c.tailAfter, c.moves, c.revoked = err, time.Now(), s.tails[c.stream], s.moves-moves, s.revoked[c.token]
 		c.disturbed, c.left = s.DisturbedSince(c.began) || !c.began.After(s.impaired), ctx.Err() != nil && c.patience < time.Minute
 	})
+}
+
+// checkHeader requires what clients need to notice a proxy and a restore.
+func (s *seed) checkHeader(c *call, answer *http.Response) {
+	s.Lock()
+	defer s.Unlock()
+	c.answered = time.Now()
+	h, isProxied := answer.Header, c.Header.Get("X-Forwarded-For") != ""
+	lacksGeneration := h.Get("Nova-Stream-Id") != "" && !slices.Equal(h.Values(s2.GenerationHeader), []string{"2"})
+	if (h.Get("Via") != "") != isProxied || lacksGeneration {
+		s.Errorf("an answer must name its generation, and a proxy only if there is one: %v gets %d %v", c.Header, answer.StatusCode, h)
+	}
 }
 
 // checkEnd requires a cause for every failure, and a refusal for every mistake.

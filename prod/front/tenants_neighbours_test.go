@@ -66,21 +66,6 @@ func TestPacedLinesSpareTheNeighboursOnTheirConnection(t *testing.T) {
 	}
 }
 
-func TestIdleBodiesOfLinesKeepNoneOffTheirConnection(t *testing.T) {
-	onEveryPath(t, front.TenantLimits{BytesPerSecond: 1 << 20}, func(t *testing.T, p *limitedPair) {
-		var posts sync.WaitGroup
-		for range 8 {
-			posts.Go(func() {
-				if got := p.post(s2.Text, io.MultiReader(strings.NewReader(numberedLines(10)), pause(20*time.Second))); got.status != http.StatusOK {
-					t.Error(got)
-				}
-			})
-			time.Sleep(time.Second)
-		}
-		posts.Wait()
-	})
-}
-
 // pause is an empty reader that takes a time.
 type pause time.Duration
 

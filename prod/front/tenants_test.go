@@ -196,21 +196,6 @@ func TestAPostOfLinesIsSlowedDownAndStoredOnce(t *testing.T) {
 	})
 }
 
-func TestLinesAreRefusedAtTheirBeginningAndNeverWaitAtTheirEnd(t *testing.T) {
-	onEveryPath(t, front.TenantLimits{BytesPerSecond: 100_000}, func(t *testing.T, p *limitedPair) {
-		if got := p.post(s2.Text, io.MultiReader(strings.NewReader(strings.Repeat("x", 250_000)+"\n"))); got.status != http.StatusOK || got.took > 100*time.Millisecond {
-			t.Errorf("one long line: %v", got)
-		}
-		got := p.post(s2.Text, strings.NewReader(numberedLines(200)))
-		if got.status != http.StatusTooManyRequests || !strings.Contains(got.body, `"records":0,"undecided":0`) || got.took < 1400*time.Millisecond || len(p.stored()) != 1 {
-			t.Errorf("during the debt: %v", got)
-		}
-		if got := p.post(s2.Text, strings.NewReader(numberedLines(200))); got.status != http.StatusOK || len(p.stored()) != 201 {
-			t.Errorf("the next try: %v", got)
-		}
-	})
-}
-
 func TestTheWaitOfLinesEnds(t *testing.T) {
 	for name, c := range map[string]struct {
 		cause  func(*limitedPair)
