@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,17 +19,23 @@ import (
 	"nova/prod/s2"
 )
 
-// newPipe returns a pipe or a pair of sockets.
-func newPipe(t *testing.T, kind string) (reader, writer *os.File) {
+// openPipe returns a pipe or a pair of sockets.
+func openPipe(kind string) (reader, writer *os.File, err error) {
 	var fds [2]int
-	var err error
 	if kind == "socket" {
 		fds, err = syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	} else {
 		err = syscall.Pipe2(fds[:], syscall.O_CLOEXEC)
 	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return os.NewFile(uintptr(fds[0]), kind), os.NewFile(uintptr(fds[1]), kind), nil
+}
+
+func newPipe(t *testing.T, kind string) (reader, writer *os.File) {
+	reader, writer, err := openPipe(kind)
 	must(t, err)
-	reader, writer = os.NewFile(uintptr(fds[0]), kind), os.NewFile(uintptr(fds[1]), kind)
 	t.Cleanup(func() { _, _ = reader.Close(), writer.Close() }) // The test may have closed them.
 	return reader, writer
 }
@@ -142,19 +147,5 @@ func TestASignalEndsAFollowerWhoseOutputIsFull(t *testing.T) {
 				r.Errorf("in a record of %d bytes it exits with %d, want %d: %s", size, got, code, &errs)
 			}
 		})
-	}
-}
-
-func TestARecordDoesNotContinueTheHalfLineOfAnEarlierRun(t *testing.T) {
-	for before, want := range map[string]string{"": "", "whole\n": "whole\n", "hal": "hal\n"} {
-		name := filepath.Join(t.TempDir(), "out")
-		must(t, os.WriteFile(name, []byte(before), 0o600))
-		file, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0)
-		must(t, err)
-		withTailServer(t, 2, func(s *tailServer) { s.start(s.Context(), file).wantExit(0) })
-		must(t, file.Close())
-		if got, err := os.ReadFile(name); string(got) != want+"m/a\t0\nm/a\t1\n" {
-			t.Errorf("after %q the file has %q: %v", before, got, err)
-		}
 	}
 }

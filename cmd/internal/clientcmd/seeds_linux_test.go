@@ -1,0 +1,207 @@
+package clientcmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"pgregory.net/rapid"
+
+	"nova/internal/testkit/steptest"
+)
+
+// A stream grows and is trimmed between the runs of a worker. Each run writes to a file, a pipe, a socket or a command,
+// which may fail, and may get a signal. The next goes on no later than at the first record that was not taken, and
+// repeats little. Without --follow, exit code 0 means that no record is missing.
+func TestSeedsOfAWorkersOutput(t *testing.T) {
+	if unix.Access("/dev/shm", unix.W_OK) == nil { // A case syncs dozens of times.
+		t.Setenv("TMPDIR", "/dev/shm")
+	}
+	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
+		folder, err := os.MkdirTemp("", "worker")
+		s := &outputSeed{Case: c, output: filepath.Join(folder, "output")}
+		s.must(err)
+		defer func() { s.must(os.RemoveAll(folder)) }()
+		s.server = &tailServer{T: t, positions: filepath.Join(folder, "positions"), streams: map[string]recordRange{}, generation: 1, outage: noOutage}
+		for range 3 {
+			s.run()
+		}
+	}))
+}
+
+type outputSeed struct {
+	*steptest.Case
+	server      *tailServer
+	output      string
+	least, most uint64 // where the next run may begin
+}
+
+// outputRun is one run of the command.
+type outputRun struct {
+	ctx         context.Context
+	signalAfter time.Duration
+	flags       []string
+
+	code    int
+	lines   string // that its consumer has got
+	refused int    // so many last lines must come again
+	repeats int    // so many may, unless the run succeeds
+	mayFail bool
+}
+
+func (s *outputSeed) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *outputSeed) run() {
+	stream := s.server.streams["m/a"]
+	hasGap := stream.tail > 0 && s.Below("a gap", 6) == 3
+	if hasGap {
+		stream = recordRange{stream.tail + 1, stream.tail + 1}
+		s.least, s.most = stream.first, stream.first
+	}
+	stream.tail += steptest.Pick[uint64](s.Case, "records", 3, 30, 1)
+	s.server.Lock()
+	s.server.streams["m/a"], s.server.width = stream, steptest.Pick(s.Case, "width", 1, 400)
+	s.server.Unlock()
+	follows := s.Below("follows", 3) == 2
+	ctx, stop := context.WithCancel(s.Context())
+	signalAfter := steptest.Pick(s.Case, "a signal after", 15*time.Second, 10*time.Millisecond, 1550*time.Millisecond)
+	time.AfterFunc(signalAfter, stop)
+	defer stop()
+	r := &outputRun{ctx: ctx, signalAfter: signalAfter, flags: []string{fmt.Sprint("--follow=", follows), fmt.Sprint("--json=", s.Below("JSON", 2) == 1)}}
+	to := steptest.Pick(s.Case, "to", "pipe", "command", "socket", "file", "full disk")
+	s.Trace(to)
+	switch to {
+	case "command":
+		s.toCommand(r)
+	case "file", "full disk":
+		s.toFile(r, to == "full disk")
+	default:
+		s.toPipe(r, to)
+	}
+	first, end := s.numbers(r.lines)
+	if r.lines != "" {
+		if first < s.least || first > s.most {
+			s.Fatalf("a run must lose no record, and repeat few: it begins at %d, want %d to %d", first, s.least, s.most)
+		}
+		s.most = end - uint64(r.refused)
+		s.least = max(first+uint64(r.repeats), s.most) - uint64(r.repeats)
+	}
+	isComplete := s.most == stream.tail
+	if r.code == 0 && !follows {
+		s.least = s.most
+	}
+	gapMayShow := stream.first > 0 && first <= stream.first && !follows // A run that saves nothing reports it again.
+	switch {
+	case r.code == 0 && !follows && (!isComplete || hasGap), r.code == 0 && to == "full disk":
+		s.Fatalf("exit code 0 must mean that no record is missing: %d of %d are taken; after a gap: %t", s.most, stream.tail, hasGap)
+	case !r.mayFail && (!isComplete || (r.code != 0 && !gapMayShow)):
+		s.Fatalf("a run without an obstacle must succeed: it exits with %d after %d of %d records", r.code, s.most, stream.tail)
+	}
+}
+
+// numbers returns the range of records in some lines.
+func (s *outputSeed) numbers(lines string) (first, end uint64) {
+	for line := range strings.Lines(lines) {
+		var record struct{ Stream, Body string }
+		if json.Unmarshal([]byte(line), &record) != nil {
+			record.Stream, record.Body, _ = strings.Cut(strings.TrimSpace(line), "\t")
+		}
+		n, err := strconv.ParseUint(record.Body, 10, 64)
+		if end == 0 {
+			first, end = n, n
+		}
+		if err != nil || n != end || record.Stream != "m/a" || len(record.Body) < s.server.width {
+			s.Fatalf("each line must be the next whole record: %q is not number %d", line, end)
+		}
+		end++
+	}
+	return first, end
+}
+
+func (s *outputSeed) await(r *outputRun, p *running) {
+	select {
+	case r.code = <-p.code:
+		s.Logf("exit code %d: %s", r.code, &p.errs)
+	case <-time.After(20 * time.Second):
+		s.Fatal("a worker must end within seconds of a signal")
+	}
+}
+
+func (s *outputSeed) written() string {
+	text, err := os.ReadFile(s.output)
+	s.must(err)
+	return string(text)
+}
+
+func (s *outputSeed) toFile(r *outputRun, isFull bool) {
+	earlier, flag := steptest.Pick(s.Case, "after", "", "half", "half\n"), os.O_WRONLY|os.O_APPEND
+	if isFull {
+		earlier, flag, r.mayFail = "", os.O_RDONLY, true // Each write fails.
+	}
+	s.must(os.WriteFile(s.output, []byte(earlier), 0o600))
+	file, err := os.OpenFile(s.output, flag, 0)
+	s.must(err)
+	s.await(r, s.server.start(r.ctx, file, r.flags...))
+	s.must(file.Close())
+	r.lines = strings.TrimPrefix(s.written(), "half\n")
+}
+
+// toCommand counts on a single batch. A signal just after the command's end may have been sent to both.
+func (s *outputSeed) toCommand(r *outputRun) {
+	ending := steptest.Pick(s.Case, "it ends by", "exit 0", "exit 3", "exit 0", "kill -9 $$")
+	r.mayFail = ending != "exit 0" || r.signalAfter < time.Second
+	s.must(os.WriteFile(s.output, nil, 0o600))
+	s.await(r, s.server.start(r.ctx, nil, append(r.flags, "--exec", fmt.Sprintf("cat >>'%s'; %s", s.output, ending))...))
+	r.lines = s.written()
+	if r.mayFail {
+		r.refused = strings.Count(r.lines, "\n")
+	}
+}
+
+// toPipe has a reader that reads nothing ahead, and may leave or stall. All records fit into the pipe, since a
+// blocked write would stop the clock.
+func (s *outputSeed) toPipe(r *outputRun, kind string) {
+	reader, writer, err := openPipe(kind)
+	s.must(err)
+	pace, lines := steptest.Pick(s.Case, "pace", 101*time.Millisecond, 7*time.Millisecond), steptest.Pick(s.Case, "it takes", 1000, 25, 2, 0)
+	p, began := s.server.start(r.ctx, writer, r.flags...), time.Now()
+	for time.Sleep(pace); lines > 0 && len(p.code) == 0 && time.Since(began) < 120*pace+time.Second; time.Sleep(pace) {
+		synctest.Wait()
+		if hasUnread(reader, fs.ModeNamedPipe) {
+			r.lines, lines = r.lines+s.readLine(reader), lines-1
+		}
+	}
+	r.repeats, r.mayFail = int(time.Second/pace), lines == 0 || r.signalAfter < 10*time.Second
+	if lines == 0 && s.Below("it leaves", 2) == 0 {
+		s.must(reader.Close())
+	}
+	s.await(r, p)
+	_, _ = reader.Close(), writer.Close() // The reader may have left.
+}
+
+// readLine takes no byte of the next one.
+func (s *outputSeed) readLine(from *os.File) (line string) {
+	for piece := make([]byte, s.server.width); !strings.HasSuffix(line, "\n"); piece = piece[:1] {
+		if !hasUnread(from, fs.ModeNamedPipe) {
+			s.Fatalf("a pipe must get whole records: it ends with %q", line)
+		}
+		n, err := from.Read(piece)
+		s.must(err)
+		line += string(piece[:n])
+	}
+	return line
+}
