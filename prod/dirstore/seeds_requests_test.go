@@ -5,7 +5,6 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
-	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -44,6 +43,7 @@ func TestSeedsOfPowerCuts(t *testing.T) {
 //
 // Spec G3.
 func TestSeedsOfRequests(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &requestSeed{Case: c, disk: memfs.New(steptest.Pick[int64](c, "disk", 700<<20, 700<<20, 2<<30)), files: map[string]string{}}
 		s.disk.Changed = func(path, bytes string, exists bool) {
@@ -54,6 +54,11 @@ func TestSeedsOfRequests(t *testing.T) {
 			}
 		}
 		s.operator = s.disk.Start(func(memfs.Call, string) error { return nil })
+		s.config = Config{
+			Dir: "/data", MetastoreFile: "/etcd", StagingBytes: steptest.Pick[int64](c, "staging", 0, 1<<20), FS: s.operator, Now: s.now, Log: c.Logger(),
+			OnFailure: func(err error) { c.Errorf("only a failed sync may end the server: %v", err) },
+		}
+		steptest.Options(coverage, c, &s.config, "Dir", "MetastoreFile")
 		s.start()
 		defer func() { s.owner.Close() }()
 		// The steps judge what follows from the files.
@@ -64,6 +69,9 @@ func TestSeedsOfRequests(t *testing.T) {
 		c.Step("delete", 3, s.delete)
 		c.Step("sample", 3, s.sample)
 		c.Step("jump", 1, s.jump)
+		c.Step("a NAS adds its folder", 1, func() {
+			_ = s.operator.Mkdir(steptest.Pick(c, "to", s.owner.tmp, "/data/.ballast") + "/@eaDir") // It may exist, or its parent not.
+		})
 		c.Step("restart", 1, func() {
 			s.owner.Close()
 			s.start()
@@ -81,6 +89,7 @@ var (
 
 type requestSeed struct {
 	*steptest.Case
+	config    Config
 	disk      *memfs.Disk
 	files     map[string]string
 	operator  vfs.FS
@@ -135,8 +144,9 @@ func (s *requestSeed) own(flaw string) (*Owner, error) {
 		}
 		return nil
 	})
-	log := slog.New(slog.DiscardHandler)
-	return Own(s.Context(), Config{Dir: "/data", MetastoreFile: "/etcd", FS: unfit{in, flaw}, Now: s.now, Log: log})
+	config := s.config
+	config.FS = unfit{in, flaw}
+	return Own(s.Context(), config)
 }
 
 // withFault may fail one of the first calls, and reports whether it has.
@@ -192,7 +202,12 @@ func (s *requestSeed) expect(want core.Reply, files map[string]string, do func()
 	var got core.Reply
 	var err error
 	before := maps.Clone(s.files)
-	excused := s.withFault(12, func() { got, err = do() }) && got.Outcome == core.Unknown
+	temporaries, _ := pathsIn(s.operator, s.owner.tmp) // The operator's calls do not fail.
+	hasFault := s.withFault(12, func() { got, err = do() })
+	if left, _ := pathsIn(s.operator, s.owner.tmp); len(left) > len(temporaries) && !hasFault {
+		s.Fatalf("a request must remove its temporary files: it leaves %q", left)
+	}
+	excused := hasFault && got.Outcome == core.Unknown
 	if !excused && !reflect.DeepEqual(got, want) || (err == nil) != (got.Outcome == core.OK) {
 		s.Fatalf("the reply is %+v, %v; want %+v", got, err, want)
 	}
@@ -343,7 +358,7 @@ func (s *requestSeed) checkDisk() {
 	_, noBallast := s.operator.Stat("/data/.ballast/bytes")
 	s.tight = usage.FreeBytes < minFreeBytes
 	d := s.owner.Disk()
-	if d.SlotBytes != slots || d.ReserveBytes != reserveBytes+awaiting || (d.Admit() == nil) != (usage.FreeBytes >= d.ReserveBytes) {
+	if d.SlotBytes != slots || d.ReserveBytes != reserveBytes+s.config.StagingBytes+awaiting || (d.Admit() == nil) != (usage.FreeBytes >= d.ReserveBytes) {
 		s.Errorf("with %d bytes of slots, of which %d await a rewrite, the disk is %#v: %v", slots, awaiting, d, d.Admit())
 	}
 	if s.tight && noBallast == nil || usage.FreeBytes > 1<<30 && noBallast != nil && !s.hasFailed {

@@ -96,18 +96,6 @@ func TestAStartWarnsOfRulesThatItCannotRead(t *testing.T) {
 
 func ofRules(r *http.Request) bool { return r.URL.Query().Has("lifecycle") }
 
-func TestVersioningIsNoticedWhileRulesAreHidden(t *testing.T) {
-	s, _, set := changing(t, s3store.Config{})
-	hidden := refusing(400, "InvalidRequest", ofRules)
-	set(hidden)
-	_, err := s.Probe(t.Context())
-	must(t, err)
-	set(func(w http.ResponseWriter, r *http.Request) bool { return hidden(w, r) || versioned("", nil)(w, r) })
-	if _, err := s.Dangers(t.Context()); err != nil || s.Verdict().Cost == "" {
-		t.Errorf("the verdict is %+v, %v", s.Verdict(), err)
-	}
-}
-
 // Spec B8.
 func TestAnAllowedRuleIsStillADanger(t *testing.T) {
 	s, log := provider(t, s3store.Config{AllowUnsafeLifecycle: true}, versioned(expiringRule, nil))

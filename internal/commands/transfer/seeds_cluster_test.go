@@ -112,13 +112,18 @@ func (s *seedCluster) backUp() {
 	must(s, err)
 }
 
-// withoutASlot returns the configuration of a command that does not find the first slot.
-func (s *seedCluster) withoutASlot() daemon.Config {
+func (s *seedCluster) drawSlot() string {
+	s.Lock()
+	defer s.Unlock()
+	slots := slices.DeleteFunc(slices.Sorted(maps.Keys(s.bucket.Objects)), func(key string) bool { return !strings.Contains(key, keys.SlotsPrefix) })
+	return slots[len(slots)-1-s.Below("later slots", len(slots))]
+}
+
+// without returns the configuration of a command that does not find an object.
+func (s *seedCluster) without(key string) daemon.Config {
 	config, view := s.config, *s.bucket
 	view.Call = func(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
 		return s.bucket.Call(ctx, name, func() core.Reply {
-			all := slices.Sorted(maps.Keys(view.Objects))
-			key := all[slices.IndexFunc(all, func(key string) bool { return strings.Contains(key, keys.SlotsPrefix) })]
 			defer func(text string) { view.Objects[key] = text }(view.Objects[key])
 			delete(view.Objects, key)
 			return effect()
@@ -126,4 +131,18 @@ func (s *seedCluster) withoutASlot() daemon.Config {
 	}
 	config.S3.Backend = &view
 	return config
+}
+
+// limitedServer says how much its disk or the tenant has left.
+type limitedServer struct {
+	link
+	left string // fields of client.ClusterHeader
+}
+
+func (l limitedServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer, err := l.link.RoundTrip(r)
+	if err == nil && r.Header.Get(s2.RecoveryHeader) != "" {
+		answer.Header.Set(client.ClusterHeader, answer.Header.Get(client.ClusterHeader)+"&"+l.left)
+	}
+	return answer, err
 }

@@ -23,12 +23,16 @@ import (
 // An operator and a tenant recover streams and basins as of two times, and abort recoveries, with a fault at any
 // request. No open stream changes, a result opens only when it is whole, and nobody ends another's hold.
 func TestSeedsOfRecoveries(t *testing.T) {
+	coverage := steptest.Cover(t, keptPartial)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &recoverySeed{seedCluster: newSeedCluster(c), past: map[core.Ms]map[Name]content{}, closedBy: map[Name]daemon.Recovery{}}
+		s.coverage = coverage
 		s.live()
 		o := s.drawOrder()
-		for i := range 4 {
+		var ordered []daemon.Recovery
+		for i := range 1 + c.Below("further commands", 4) {
 			s.command(o, i > 0 && steptest.Pick(c, "aborts", false, true))
+			ordered = append(ordered, o)
 			switch steptest.Pick(c, "next", "the same", "another time", "another target", "another order") {
 			case "another time":
 				o.At = s.times[0] + s.times[1] - o.At
@@ -38,11 +42,13 @@ func TestSeedsOfRecoveries(t *testing.T) {
 				o = s.drawOrder()
 			}
 		}
-		if !s.hasLoss && steptest.Pick(c, "the window passes", false, false, true) {
-			s.acceptLossLate(o)
+		if !s.hasLoss && len(s.holds()) > 0 {
+			s.repeatLate(ordered[c.Below("the order", len(ordered))])
 		}
 	}))
 }
+
+const keptPartial = "a result is opened without its source"
 
 var recoveredStreams = []string{tenantPrefix + "a", "b", tenantPrefix}
 
@@ -53,10 +59,12 @@ type recoverySeed struct {
 	present  map[Name]content
 	closedBy map[Name]daemon.Recovery // of streams, and of the basin that may be closed
 	hasLoss  bool
+	lostSlot string
+	coverage *steptest.Coverage
 }
 
 func (s *recoverySeed) live() {
-	s.hasLoss = steptest.Pick(s.Case, "a slot is lost", false, false, false, true, false)
+	s.hasLoss = steptest.Pick(s.Case, "a slot is lost", false, true, false)
 	ctx, exists := s.Context(), map[string]bool{}
 	for round := range 3 {
 		for i, name := range recoveredStreams {
@@ -77,6 +85,9 @@ func (s *recoverySeed) live() {
 				must(s, err)
 			}
 		}
+		if s.hasLoss && round == 1 {
+			s.loseSlot()
+		}
 		if s.hasLoss && (round == 2 || round == 0 && steptest.Pick(s.Case, "backs up", true, false)) {
 			s.backUp()
 		}
@@ -85,10 +96,23 @@ func (s *recoverySeed) live() {
 	}
 }
 
+// loseSlot may let a whole pipeline of slots follow, which shows without a backup that the lost one was committed.
+func (s *recoverySeed) loseSlot() {
+	s.lostSlot = s.drawSlot()
+	if steptest.Pick(s.Case, "many slots follow", true, false) {
+		stream := s.api.Stream(homeBasin, "later")
+		must(s, stream.Create(s.Context(), keeping(7200, 0)))
+		for range 40 {
+			_, err := stream.Append(s.Context(), client.Batch{Records: []client.Record{client.Text("")}})
+			must(s, err)
+		}
+	}
+}
+
 // drawOrder returns one with whole names.
 func (s *recoverySeed) drawOrder() daemon.Recovery {
 	stream := steptest.Pick(s.Case, "of", recoveredStreams[0], "", "b")
-	o := daemon.Recovery{Basin: homeBasin, At: s.times[s.Below("time", 2)], Stream: stream}
+	o := daemon.Recovery{Basin: homeBasin, At: s.times[1-s.Below("earlier", 2)], Stream: stream}
 	if o.Stream == "" {
 		o.Prefix = steptest.Pick(s.Case, "prefix", "", tenantPrefix)
 	}
@@ -107,11 +131,12 @@ func (s *recoverySeed) drawTarget(o *daemon.Recovery) {
 // recoveryRun is one command, and what it has found.
 type recoveryRun struct {
 	Recovery
-	order    daemon.Recovery
-	byTenant bool
-	mayFail  bool
-	before   map[Name]content
-	held     []daemon.Recovery
+	order     daemon.Recovery
+	byTenant  bool
+	mayFail   bool
+	lacksRoom bool
+	before    map[Name]content
+	held      []daemon.Recovery
 }
 
 func (s *recoverySeed) command(o daemon.Recovery, aborts bool) {
@@ -122,7 +147,7 @@ func (s *recoverySeed) command(o daemon.Recovery, aborts bool) {
 	if !aborts && steptest.Pick(s.Case, "cannot finish", len(r.held) == 0, false, len(r.held) < 2) {
 		over.refuses = rule{steptest.Pick(s.Case, "refused", "POST /v1/streams/", "PATCH", ""), s2.CodeAuthn}
 	}
-	r.Config, r.From, r.To, r.At, r.Prefix, r.HoldFor = s.config, sourceOf(o), targetOf(o), timeOf(o.At), o.Prefix, time.Hour
+	r.Config, r.From, r.To, r.At, r.Prefix, r.HoldFor = s.config, sourceOf(o), targetOf(o), timeOf(o.At), o.Prefix, steptest.Pick(s.Case, "hold", time.Hour, 2*time.Hour)
 	r.byTenant = steptest.Pick(s.Case, "by the tenant", false, true) && o.ToBasin == homeBasin &&
 		strings.HasPrefix(o.Prefix+o.Stream, tenantPrefix)
 	if r.byTenant {
@@ -130,14 +155,19 @@ func (s *recoverySeed) command(o daemon.Recovery, aborts bool) {
 		r.From.Stream, r.To.Stream = strings.TrimPrefix(o.Stream, tenantPrefix), strings.TrimPrefix(o.ToStream, tenantPrefix)
 	}
 	if s.hasLoss {
-		r.Config, r.AcceptLoss = s.withoutASlot(), steptest.Pick(s.Case, "accepts loss", false, true)
+		r.Config, r.AcceptLoss = s.without(s.lostSlot), steptest.Pick(s.Case, "accepts loss", false, true)
 	}
-	room := steptest.Pick(s.Case, "room", 1<<20, 1<<20, 1<<20, 0, 1<<20)
+	left := steptest.Pick(s.Case, "left", "", "room=99999&quota=99999", "room=99999", "quota=99999")
+	r.lacksRoom = s.Below("lacks room", 6) == 3
+	if r.lacksRoom {
+		left = steptest.Pick(s.Case, "of", "room=0&", "quota=0&") + left
+	}
+	r.Cluster, r.AnyCluster = steptest.Pick(s.Case, "cluster", "", "test"), steptest.Pick(s.Case, "any cluster", false, true)
 	r.OnPhase, r.OnCreated, r.OnWarning = func(restore.Phase) {}, func(Name) {}, func(text string) { s.Log(text) }
 	r.Connect = func(options ...client.Option) (*client.Client, error) {
-		disk := smallDisk{RoundTripper: over, room: room}
-		return client.New("server.invalid", append(options, client.Over(disk), client.Token(token))...)
+		return client.New("server.invalid", append(options, client.Over(limitedServer{over, left}), client.Token(token))...)
 	}
+	steptest.Options(s.coverage, s.Case, &r.Recovery, "Config", "Key", "Policies", "Partial") // TestSeedsOfTransfers has keys.
 	var err error
 	judge := s.judgeRun
 	if aborts {
@@ -154,7 +184,7 @@ func (s *recoverySeed) command(o daemon.Recovery, aborts bool) {
 		_, err = r.Run(ctx)
 	}
 	time.Sleep(100 * time.Millisecond) // What an interrupted command has sent lands.
-	r.mayFail = over.fault.mayFail() || over.refuses.code != "" || room == 0 && errors.Is(err, ErrNoRoom)
+	r.mayFail = over.fault.mayFail() || over.refuses.code != "" || (r.lacksRoom && (errors.Is(err, ErrNoRoom) || errors.Is(err, ErrNoQuota)))
 	s.present = s.contents()
 	s.Logf("%+v, abort: %t, ends with %v\nfrom %+v\nto   %+v", o, aborts, err, r.before, s.present)
 	for name, had := range r.before {
@@ -165,11 +195,10 @@ func (s *recoverySeed) command(o daemon.Recovery, aborts bool) {
 	judge(r, err)
 }
 
-// acceptLossLate repeats an order after the undo window, when holds may have ended. A result opens short only if no
-// hold keeps its source, and it keeps what it had.
-func (s *recoverySeed) acceptLossLate(o daemon.Recovery) {
-	ctx, interrupt := context.WithCancel(s.Context())
-	defer interrupt()
+// repeatLate repeats an order before and after the undo window has passed, when holds may have ended.
+func (s *recoverySeed) repeatLate(o daemon.Recovery) {
+	ctx := s.Context()
+	s.repeat(o, false)
 	if steptest.Pick(s.Case, "the holds end", true, false) {
 		all, err := s.on.Holds(ctx)
 		must(s, err)
@@ -177,10 +206,25 @@ func (s *recoverySeed) acceptLossLate(o daemon.Recovery) {
 			must(s, s.on.EndHold(ctx, h))
 		}
 	}
+	time.Sleep(time.Duration(2*s.config.Dials.Skew) * time.Millisecond) // By any clock, the results are older than the backup.
 	s.backUp()
 	time.Sleep(time.Duration(s.config.Dials.ReadGrace) * time.Millisecond)
 	s.backUp()
-	r, over, held := Recovery{Config: s.config, From: sourceOf(o), To: targetOf(o), At: timeOf(o.At), Prefix: o.Prefix, AcceptLoss: true}, s.link, s.holds()
+	s.repeat(o, true)
+	s.repeat(o, true)
+}
+
+// repeat may name a time that was never kept. A result opens short only if the loss is accepted and its source is gone,
+// and it keeps what it had.
+func (s *recoverySeed) repeat(o daemon.Recovery, isLate bool) {
+	ctx, interrupt := context.WithCancel(s.Context())
+	defer interrupt()
+	r, over, held := Recovery{Config: s.config, From: sourceOf(o), To: targetOf(o), At: timeOf(o.At), Prefix: o.Prefix}, s.link, s.holds()
+	r.AcceptLoss = steptest.Pick(s.Case, "accepts loss", true, false, true)
+	isMistyped := !isLate || steptest.Pick(s.Case, "a wrong time", false, true)
+	if isMistyped {
+		r.At = r.At.Add(-time.Hour)
+	}
 	over.fault = drawFault(s.Case, interrupt)
 	r.OnPhase, r.OnCreated, r.OnWarning = func(restore.Phase) {}, func(Name) {}, func(text string) { s.Log(text) }
 	r.Connect = func(options ...client.Option) (*client.Client, error) {
@@ -190,6 +234,21 @@ func (s *recoverySeed) acceptLossLate(o daemon.Recovery) {
 	time.Sleep(100 * time.Millisecond)
 	present := s.contents()
 	s.Logf("%+v, late, ends with %v\nfrom %+v\nto   %+v", o, err, s.present, present)
+	s.coverage.Event(s.Case, keptPartial, r.Partial)
+	if r.Partial && (!isLate || !r.AcceptLoss) {
+		s.Fatal("nothing may be given up unless its source is gone, and the loss is accepted")
+	}
+	if err == nil && o.Stream == "" && s.closedBy[targetOf(o)] == o { // Its basin is open.
+		must(s, s.api.Stream(o.ToBasin, fmt.Sprint("new", len(present))).Create(s.Context(), s2.StreamConfig{}))
+		present = s.contents()
+	}
+	for name, has := range present {
+		if _, existed := s.present[name]; has.closed && !existed {
+			s.closedBy[name] = o
+		}
+	}
+	mustOpen := isLate && r.AcceptLoss && !over.fault.mayFail() && (!isMistyped || len(held) == 0)
+	defer func() { s.present = present }()
 	for name, had := range s.present {
 		has, exists := present[name]
 		by := s.closedBy[name]
@@ -198,9 +257,9 @@ func (s *recoverySeed) acceptLossLate(o daemon.Recovery) {
 		case !exists || (!had.closed && has != had):
 			s.Fatalf("%s has changed", name)
 		case !had.closed:
-		case has.closed && by == o && !over.fault.mayFail():
+		case has.closed && by == o && mustOpen:
 			s.Fatalf("%s stays closed", name)
-		case !has.closed && (!strings.HasPrefix(whole, has.records) || (has.records != whole && slices.Contains(held, by))):
+		case !has.closed && (!strings.HasPrefix(whole, has.records) || (has.records != whole && (slices.Contains(held, by) || !isLate || !r.AcceptLoss))):
 			s.Fatalf("%s is opened with %+v, of %q", name, has, whole)
 		}
 	}
@@ -224,6 +283,8 @@ func (s *recoverySeed) judgeRun(r *recoveryRun, err error) {
 		case existed && has == had:
 		case !isWanted || existed && !isSamePast(s.closedBy[name], o):
 			s.Fatalf("%s is not this recovery's", name)
+		case r.lacksRoom && !existed && !s.hasLoss:
+			s.Fatalf("a recovery that does not fit must change nothing: it creates %s", name)
 		case has.closed:
 			s.closedBy[name] = o
 		case has != want && !r.AcceptLoss && (!s.hasLoss || !existed): // An earlier run may have accepted the loss.

@@ -20,9 +20,10 @@ import (
 // Users change two servers between the runs of nova copy, which meet a fault at any request. No run harms either
 // server, one that reports no problem has copied everything, and one without an obstacle reports none.
 func TestSeedsOfTransfers(t *testing.T) {
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		const denied = s2.CodePermissionDenied
-		s := &copySeed{Case: c, diverged: map[Name]bool{}}
+		s := &copySeed{Case: c, coverage: coverage, diverged: map[Name]bool{}}
 		s.source = newPeer(steptest.Pick(c, "the source refuses", rule{}, rule{}, rule{}, rule{"POST ", denied}, rule{"/basins/", denied}))
 		s.target = newPeer(steptest.Pick(c, "the target refuses", rule{}, rule{}, rule{fmt.Sprint(veryLong), s2.CodeInvalid},
 			rule{"express", s2.CodeInvalid}, rule{"infinite", s2.CodeInvalid}, rule{"/basins/", denied}, rule{"GET /v1/streams ", denied}))
@@ -45,6 +46,7 @@ var seedNames = []Name{{basin, "a"}, {basin, "ab"}, {"other-basin", "a"}}
 
 type copySeed struct {
 	*steptest.Case
+	coverage       *steptest.Coverage
 	source, target *peer
 	written        uint64
 	diverged       map[Name]bool // the target may have something else than the source's records
@@ -163,6 +165,10 @@ func (s *copySeed) copy() {
 	}
 	var err error
 	asked := steptest.Pick(s.Case, "copy", Name{}, seedNames[0], Name{Basin: basin}, Name{Basin: seedNames[2].Basin})
+	if asked == (Name{Basin: basin}) {
+		r.Prefix = steptest.Pick(s.Case, "prefix", "", "ab")
+	}
+	steptest.Options(s.coverage, s.Case, &r.Copier)
 	if asked == (Name{}) {
 		err = r.All(ctx)
 	} else {
@@ -178,7 +184,7 @@ func (s *copySeed) copy() {
 	for i, name := range seedNames {
 		from, before, after := originals[i], earlier[i], s.target.state(s.Case, name)
 		s.Logf("%s\nsource %v\nbefore %v\nafter  %v", name, from, before, after)
-		isAsked := asked == Name{} || asked == name || asked == Name{Basin: name.Basin}
+		isAsked := asked == Name{} || asked == name || (asked == Name{Basin: name.Basin} && strings.HasPrefix(name.Stream, r.Prefix))
 		if !reflect.DeepEqual(from, s.source.state(s.Case, name)) || (!isAsked || !from.exists) && !reflect.DeepEqual(before, after) {
 			s.Fatalf("the run has changed %s at the source, or unasked at the target", name)
 		}

@@ -82,7 +82,10 @@ type bucket struct {
 	objects map[string]string
 	uploads map[string]*upload // by id
 	begun   int                // uploads
-	expires bool               // a lifecycle rule deletes all objects
+
+	expires, expiresVersions bool // lifecycle rules delete all objects, and noncurrent versions
+	versioned, hidesRules    bool
+	kmsKey                   string // that each PUT must name
 
 	fault         fault   // of the present operation; or ""
 	failure       refusal // of failsBefore and failsAfter

@@ -20,10 +20,17 @@ func (b *bucket) serveS3(w http.ResponseWriter, r *http.Request, body string) {
 	key, q := strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/bucket"), "/"), r.URL.Query()
 	_, exists := b.objects[key]
 	switch isListing := key == "" && r.Method == http.MethodGet; {
+	case q.Has("versioning") && b.versioned:
+		say(w, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	case q.Has("versioning"):
 		say(w, "<VersioningConfiguration/>")
-	case q.Has("lifecycle") && b.expires:
-		say(w, "<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>")
+	case q.Has("lifecycle") && b.hidesRules:
+		b.refuse(w, accessDenied)
+	case q.Has("lifecycle") && (b.expires || b.expiresVersions):
+		status := map[bool]string{false: "Disabled", true: "Enabled"}
+		say(w, "<LifecycleConfiguration><Rule><Status>%s</Status><Expiration><Days>1</Days></Expiration></Rule>", status[b.expires])
+		say(w, "<Rule><Status>%s</Status><NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>", status[b.expiresVersions])
+		say(w, "</NoncurrentVersionExpiration></Rule></LifecycleConfiguration>")
 	case q.Has("lifecycle"):
 		b.refuse(w, refusal{status: 404, s3: "NoSuchLifecycleConfiguration"})
 	case isListing && b.kind == directoryS3 && (q.Has("start-after") || !strings.HasSuffix("/"+q.Get("prefix"), "/")):
@@ -40,6 +47,8 @@ func (b *bucket) serveS3(w http.ResponseWriter, r *http.Request, body string) {
 		say(w, "<InitiateMultipartUploadResult><UploadId>u%d</UploadId></InitiateMultipartUploadResult>", b.begun)
 	case q.Has("uploadId"):
 		b.continueUpload(w, r, body)
+	case r.Method == http.MethodPut && r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") != b.kmsKey:
+		b.refuse(w, accessDenied)
 	case r.Method == http.MethodPut:
 		b.create(w, key, body, r.Header.Get("If-None-Match") == "*")
 	case r.Method == http.MethodDelete && !exists && b.has[missesDeleted]:

@@ -5,7 +5,6 @@ package seeds
 import (
 	"cmp"
 	"io"
-	"log/slog"
 	"maps"
 	"math"
 	"reflect"
@@ -17,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/provider/azure"
 	"nova/internal/provider/google"
@@ -31,9 +31,13 @@ func TestSeedsOfAdapters(t *testing.T) {
 	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", "")
 	t.Setenv("AZURE_STORAGE_ACCOUNT", "account")
 	t.Setenv("AZURE_STORAGE_KEY", "a2V5")
+	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
-		s := newSeed(c)
+		s := newSeed(c, coverage)
 		defer s.store.Endpoint().Close()
+		watch := steptest.NewWatch(c, s.store, "requestCounts", "usualLatency", "clock", "Store.single", "Store.noCRC", "Store.settings", "Store.rules",
+			"Credentials.refusal", "Credentials.refusedAgain")
+		c.Steps = 45
 		c.Step("read", 4, s.read)
 		c.Step("list", 3, s.list)
 		c.Step("create", 3, s.create)
@@ -46,6 +50,9 @@ func TestSeedsOfAdapters(t *testing.T) {
 			c.Step("read the rules", 1, s.readRules)
 		}
 		c.Run(func() {})
+		_, err := s.withoutFault(core.List("st", "", "", 1)) // Only an answer ends the report of refused credentials.
+		s.must(err)
+		watch.CheckAsNew(s.store)
 	}))
 }
 
@@ -57,18 +64,22 @@ var texts = []string{"abcdefghij", "abc", "a", ""}
 type seed struct {
 	*steptest.Case
 	*bucket
-	store *s3store.Store
-	root  string // of the store's keys
+	config s3store.Config
+	store  *s3store.Store
+	root   string // of the store's keys
 }
 
-func newSeed(c *steptest.Case) *seed {
+func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 	b := &bucket{has: map[quirk]bool{}, trace: c.Trace, objects: map[string]string{}, uploads: map[string]*upload{}}
 	b.kind = steptest.Pick(c, "kind", plainS3, directoryS3, googleCloud, azureBlobs, plainS3)
 	for _, q := range quirks {
 		b.has[q] = steptest.Pick(c, string(q), false, true, false)
 	}
 	const url = "http://store.invalid"
-	config := s3store.Config{URL: url, AccessKey: "key", SecretKey: "secret", Transport: b, Log: slog.New(slog.DiscardHandler)}
+	config := s3store.Config{URL: url, AccessKey: "key", SecretKey: "secret", Transport: b, Log: c.Logger()}
+	config.AllowVersioning, config.AllowUnsafeLifecycle = c.Below("allows versioning", 3) == 2, c.Below("allows rules", 3) == 2
+	config.InUse, config.SinglePut = c.Below("in use", 2) == 1, !b.isS3()
+	config.Now = func() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 	s := &seed{Case: c, bucket: b, root: steptest.Pick(c, "prefix", "", "team/nova/")}
 	var err error
 	switch config.Prefix = s.root; b.kind {
@@ -77,8 +88,13 @@ func newSeed(c *steptest.Case) *seed {
 	case azureBlobs:
 		config.Cloud, err = azure.Connect(c.Context(), url, b)
 	case plainS3, directoryS3:
+		config.Region, config.KMSKey = steptest.Pick(c, "region", "", "eu-west-1"), steptest.Pick(c, "KMS key", "", "key")
 	}
 	s.must(err)
+	s.config, b.kmsKey = config, config.KMSKey
+	// These say how a store is reached, or belong to a cluster, which the seeds of prod/daemon and of the host have.
+	steptest.Options(coverage, c, &config, "URL", "AccessKey", "SecretKey", "Credentials", "HostStyle", "FIPS", "DualStack", "RootCAs", "Dial",
+		"Cluster", "Backend", "Renamed", "Spell")
 	endpoint, err := s3store.Connect(config)
 	s.must(err)
 	s.store, err = endpoint.Store("st", s3store.Bucket{Name: "bucket", Express: b.kind == directoryS3})
@@ -289,17 +305,30 @@ func (s *seed) findUploads() {
 	})
 }
 
-// readRules reads new rules, and then the same ones under faults, which must leave the verdict as it is.
+// readRules reads new settings, and then the same ones under faults, which must leave the verdict as it is.
 func (s *seed) readRules() {
+	s.expires, s.hits = steptest.Pick(s.Case, "a rule expires objects", true, false), 0
+	s.versioned, s.expiresVersions = s.kind == plainS3 && s.Below("versioned", 3) < 2, s.Below("a rule expires versions", 2) == 1
 	read := func() {
 		_, err := s.store.Dangers(s.Context())
-		if isUnsafe := len(s.store.Verdict().Dangers) > 0; isUnsafe != s.expires {
-			s.Fatalf("only the bucket's own rules may decide its verdict: it is unsafe: %t, and counts as unsafe: %t; %v", s.expires, isUnsafe, err)
+		if v := s.store.Verdict(); (len(v.Dangers) > 0) != s.expires || (v.Cost != "") != s.isCostly() {
+			s.Fatalf("only the bucket's own settings may decide its verdict: it is unsafe: %t, and costly: %t, and has %+v; %v", s.expires, s.isCostly(), v, err)
 		}
 	}
-	s.expires, s.hits = steptest.Pick(s.Case, "a rule expires objects", true, true, false), 0
 	read()
 	for range 4 {
 		s.withFault(true, read)
 	}
+	if s.kind != plainS3 {
+		return
+	}
+	s.hits, s.versioned, s.hidesRules = 0, !s.versioned, true // Versioning is then judged by the rules that were last seen.
+	read()
+	s.hidesRules = false
+	err := s.store.CheckNew(s.Context(), format.Cluster{ID: "new"})
+	if unfit := s.isCostly() || (s.expires && !s.config.AllowUnsafeLifecycle); (err != nil) != unfit {
+		s.Fatalf("a new cluster must refuse exactly the settings that no option allows: %t, %v", unfit, err)
+	}
 }
+
+func (s *seed) isCostly() bool { return s.versioned && !s.expiresVersions && !s.config.AllowVersioning }
