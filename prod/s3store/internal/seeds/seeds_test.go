@@ -36,7 +36,7 @@ func TestSeedsOfAdapters(t *testing.T) {
 		s := newSeed(c, coverage)
 		defer s.store.Endpoint().Close()
 		watch := steptest.NewWatch(c, s.store, "requestCounts", "usualLatency", "clock", "Store.single", "Store.noCRC", "Store.settings", "Store.rules",
-			"Credentials.refusal", "Credentials.refusedAgain")
+			"Credentials.refusal", "Credentials.refusedAgain", "Credentials.pause") // It remembers loads that did not help.
 		c.Steps = 45
 		c.Step("read", 4, s.read)
 		c.Step("list", 3, s.list)
