@@ -48,7 +48,11 @@ func (w *batchWalk) ripen(t core.Turn, e *core.Env, star string, report *Report)
 }
 
 func (w *batchWalk) ripenMarker(t core.Turn, c *core.Call, row core.Row, report *Report) bool {
-	if m, err := format.DecodeBatchMarker(row.Val); !c.Sent() && (err != nil || m.Attempts > 0 || !duty.Unripe(t.Now, row)) {
+	m, err := format.DecodeBatchMarker(row.Val)
+	_, foreign := keys.ParseDue(row.Key)
+	// A crossing marker may be due already, but its rewrite would leave the small streams to the age cap.
+	waits := duty.Unripe(t.Now, row) || (foreign == nil && m.Crossing && !m.Parked && m.Missing == 0)
+	if !c.Sent() && (err != nil || m.Attempts > 0 || !waits) {
 		return true
 	}
 	r, answered := c.AwaitFunc(t, func() core.Op { return duty.Ripen(t.Now, row) })

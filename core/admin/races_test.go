@@ -227,3 +227,21 @@ func testRipenLeaves(t *testing.T, holdBack func(*format.BatchMarker)) {
 		}
 	}
 }
+
+// Spec ND2.
+func TestADueMarkerLosesItsCrossing(t *testing.T) {
+	r := newRig(t)
+	drained(r)
+	r.decommission(Order{Star: "s1"})
+	r.passTime(r.Dials.RequestLife)
+	key := r.first("due/denorm/")
+	d, _ := keys.ParseDue(key)
+	m, _ := format.DecodeBatchMarker(r.Row(key).Val)
+	was := keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot)
+	m.Crossing, m.Ready = true, r.Now-1
+	r.Edit(core.Put(key, m.Encode()), core.Del(was), core.Put(keys.SchedDenorm(d.Shard, m.Ready, d.Star, d.Epoch, d.Slot), ""))
+	r.decommission(Order{Star: "s1"})
+	if m, _ = format.DecodeBatchMarker(r.Row(key).Val); m.Crossing {
+		t.Errorf("small streams would wait for the age cap: %+v", m)
+	}
+}
