@@ -37,6 +37,9 @@ const slotDropped = "a cut drops an intact slot: its records were never acknowle
 // countAndLog counts a note, and logs it if it is one to be said.
 func countAndLog(t *Tally, log *slog.Logger) func(core.Note) {
 	return func(n core.Note) {
+		if n.Kind == core.NoteLost && n.Key == "" { // A reader has met a loss that was reported before.
+			return
+		}
 		t.AddNote(n)
 		if n.Kind == core.NoteGarbageSwept && n.Key != "" {
 			log.Warn(slotDropped, "of", n.Key, "see", remedy.Command("nova lost ls --dropped"))

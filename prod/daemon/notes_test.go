@@ -36,4 +36,8 @@ func TestWhatIsSaid(t *testing.T) {
 			t.Errorf("%s: counted %d of %d", x.n.Kind, tally.Of(x.n.Kind), x.n.N)
 		}
 	}
+	out.Reset()
+	if note(core.Note{Kind: core.NoteLost, N: 7}); out.Len() != 0 || tally.Of(core.NoteLost) != 7 {
+		t.Errorf("a read reports the loss again: %q", &out)
+	}
 }
