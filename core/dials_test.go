@@ -13,7 +13,8 @@ import (
 // Spec RC11: The GC thresholds are fixed: dead fraction 0.5, at least 64 MiB
 // Spec SR27: Defaults: markers per era (1), member parallel (8), output cap (256 MiB), lingers (5
 // min), age caps (24 h standard and 1 h express; 5 min in `nova serve` without a bucket)
-// Spec SR28: The warm set (2 GiB a sub-era) and the member plan (2048 a pass) are fixed bounds
+// Spec SR28: The warm set (2 GiB a batch) and the member plan (2,048 streams at a time) are fixed
+// bounds
 // Spec SR5, TD15, SR16, RC3, SR2, SR18, SR15, C14.
 func TestSpecDialsKeepTheirContracts(t *testing.T) {
 	d := core.SpecDials()
@@ -143,8 +144,8 @@ func TestStale(t *testing.T) {
 // Deletion comes no earlier than the grace, and at most one bucket later; and the
 // killers of one object within a bucket collapse onto one marker.
 //
-// Spec RC3: A reap-check is armed at a time that is rounded up to 30 seconds, so jobs that drop refs of
-// one object together share a marker
+// Spec RC3: A reap-check is armed at a time that is rounded up to 30 seconds, so jobs that drop refs
+// of one object in the same period share a marker
 func TestGraceEnd(t *testing.T) {
 	d := core.SpecDials()
 	for now := core.Ms(0); now < 3*d.ReapBucket; now += 997 {

@@ -59,7 +59,8 @@ func TestNoteNamesMatchTheirConstants(t *testing.T) {
 	}
 }
 
-// Spec G10: "Not found" that isn't: three-valued replies, an answer a key
+// Spec G10: A failed request never counts as "not found": each key is reported as present, absent or
+// unknown
 func TestOnlyUnknownAndNoSpaceAreIndefinite(t *testing.T) {
 	for o := core.OK; int(o) < core.Outcomes; o++ {
 		if o.Definite() != (o != core.Unknown && o != core.NoSpace) {

@@ -17,7 +17,8 @@ func repeat(n int, w func(key string) core.Write) []core.Write {
 	return ws
 }
 
-// Spec G9: etcd's limits: transactions are split in an order that keeps the promise
+// Spec G9: An absorb and a teardown split what exceeds etcd's limits, in an order that is safe after
+// each transaction. Joined transactions stay within the limits
 // Spec C35.
 func TestCheckTxn(t *testing.T) {
 	put := func(k string) core.Write { return core.Put(k, "") }

@@ -13,7 +13,7 @@ import (
 	"nova/scenarios"
 )
 
-// Spec R15, R57, SR21.
+// Spec R15, R57, SR21, C41.
 func TestDirectoriesConform(t *testing.T) {
 	must := func(err error) {
 		t.Helper()

@@ -78,6 +78,7 @@ func (m *metastore) AbandonSession() {
 	m.begin()
 }
 
+// Spec C37.
 func TestPostgresConforms(t *testing.T) {
 	tier.Tools(t)
 	server := pgtest.Start(t)

@@ -96,7 +96,7 @@ func chosenSeeds(t *testing.T) (first, runs uint64) {
 //
 // Spec R66: In every order of jobs and crashes, each stored object has a watcher
 // Spec L7: Limits hold: on the sizes of rows and objects, on the requests that each part of a machine
-// has in flight, and on the rates of requests and bytes
+// has in flight, and on the rates of requests and bytes that are set
 // Spec L1, L2, L3, L4, L5, L12, R49, L6, L8, L10, L11, L13.
 func TestSeed(t *testing.T) {
 	first, runs := chosenSeeds(t)

@@ -10,7 +10,8 @@ import (
 	"nova/internal/testkit/tier"
 )
 
-// Spec H3: Lists of what etcd knows do not wait for a store that does not answer
+// Spec H3: `nova node ls`, `parked ls`, `lost ls`, `deletions`, `why`, `pause` and `resume` do not
+// wait for a store that does not answer
 func TestListingsDoNotWaitForAStore(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

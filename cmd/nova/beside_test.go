@@ -12,9 +12,8 @@ import (
 	"nova/prod/daemon"
 )
 
-// Spec B1: Two clusters on the same buckets, with stars of the same name: the second is
-// refused, by the name of the first. Made beside the first, both live, and neither sees
-// the other
+// Spec B1: Two clusters on the same buckets, with stars of the same name: the second is refused, by
+// the name of the first. Made beside the first, both live, and neither sees the other's streams
 func TestTwoClustersOnOneBucket(t *testing.T) {
 	tier.Processes(t)
 	t.Parallel()

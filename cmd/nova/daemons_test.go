@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/cmd/internal/servercmd"
 	"nova/core"
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/poll"
@@ -65,8 +66,10 @@ func TestDaemons(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", at[4])
 	_, told, _ := nova(t, "", append([]string{"init"}, on...)...)
 	id := regexp.MustCompile(`id (\w+)`).FindStringSubmatch(told)[1]
+	t.Setenv(servercmd.ReaderKeyEnv, "reader")
+	t.Setenv(servercmd.ReaderSecretEnv, "secret")
 	_, cache := daemonOf(t, []string{"cache", "--s3", at[2], "--listen", "127.0.0.1:0", "--cluster", id}, `for="S3 clients" address=(\S+)`)
-	end, err := s3store.Connect(s3store.Config{URL: "http://" + cache[0], AccessKey: at[3], SecretKey: at[4]})
+	end, err := s3store.Connect(s3store.Config{URL: "http://" + cache[0], AccessKey: "reader", SecretKey: "secret"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,6 +79,9 @@ func TestDaemons(t *testing.T) {
 		if r, err := through.Do(t.Context(), core.ReadRange(core.Obj{Store: "nova-standard", Key: key}, 0, 1), nil); r.Outcome != want {
 			t.Errorf("%s through the cache: %s, %v", key, r.Outcome, err)
 		}
+	}
+	if rs, err := through.Delete(t.Context(), []string{id + "/data/none"}); rs[0].Outcome != core.Refused {
+		t.Errorf("a reader's delete: %s, %v", rs[0].Outcome, err)
 	}
 	_, operators := daemonOf(t, append([]string{"auditor", "--auditor", "third", "--metrics-listen", "127.0.0.1:0", "--object-cache-instances", "http://" + cache[0]}, on...), `for=metrics address=(\S+)`, `msg=(auditing)`)
 	awaitCondition(t, "the auditor's console shows the auditors", func() bool {

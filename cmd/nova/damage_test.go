@@ -43,6 +43,8 @@ func (c *simulated) awaitLost(want ...string) {
 
 // A reader meets a settled object that is gone. The operator is told, puts it back, loses it again,
 // and accepts that.
+//
+// Spec G21.
 func TestObjectLost(t *testing.T) {
 	tier.Computing(t)
 	simulate(t, localDials, func(c *simulated) {

@@ -11,7 +11,7 @@ import (
 
 // No auditor runs, so only the command can settle the chain, or make its batch due.
 //
-// Spec ND2, ST20.
+// Spec ND2, ST20, ND1.
 func TestTheFlagsOfADecommission(t *testing.T) {
 	for flag, want := range map[string]struct{ settled, due bool }{
 		"":            {settled: true, due: true},

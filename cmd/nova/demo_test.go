@@ -66,6 +66,7 @@ func judge(t *testing.T, r *demo.Report, records map[string]uint64) {
 	}
 }
 
+// Spec R79, D1.
 func TestDemo(t *testing.T) {
 	tier.Idle(t)
 	t.Parallel()

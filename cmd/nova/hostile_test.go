@@ -68,7 +68,8 @@ func (c *crowd) send(n int, head string, body []byte) {
 // as much as they can.
 //
 // Spec H5: `nova star` stays under 512 MiB of memory beside readers that take nothing, lines that do
-// not end and large appends. It goes on serving others, and ends in good order
+// not end and large appends. Beside some two hundred of them it goes on serving others, and ends in
+// good order
 func TestMemoryIsBounded(t *testing.T) { // alone: its clients leave others little of the processors
 	tier.Processes(t)
 	dev, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--etcd (\S+)`, `--s3 (\S+)`)

@@ -13,8 +13,8 @@ import (
 	"nova/internal/testkit/tier"
 )
 
-// Spec W4: nova stream append sends each line of a live producer without waiting for the next.
-// When the star is killed, the lines go to another, and each is in once
+// Spec W4: nova stream append sends each line of a live producer without waiting for the next. When
+// the star is killed, the lines of a stream's only producer go to another, and each is in once
 func TestALiveProducer(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

@@ -109,12 +109,13 @@ func TestRefusals(t *testing.T) {
 // last one stopped; in the end no key names the star.
 //
 // Spec ST20: `nova node decommission --star` settles a drained star's chains itself. With `--force` it
-// accepts a star that runs, and leaves them to the duty
-// Spec ND3: Once every slot is rewritten, a decommission deletes the chains' rows, and lists and
-// deletes what is left of their objects
-// Spec C45: Decommission of a star with unsettled slots, live intents and standing markers: it waits or
-// refuses with the list of reasons; afterwards the record of the decommission is the only key of Nova's
-// with the star's name.
+// leaves them to the duty, and accepts a star that runs, but finishes only once that has stopped
+// Spec ND3: Once every slot is rewritten and deleted, a decommission deletes the chains' rows, and
+// lists and deletes what is left of their objects
+// Spec C45: Decommission of a star with unsettled slots, live intents and standing markers: it waits
+// or refuses with the list of reasons; afterwards none of its slots is left, and the record of the
+// decommission is the only key in the metastore with the star's name. Its last read leases stay in the
+// bucket.
 func TestTheListOfReasons(t *testing.T) {
 	r := newRig(t)
 	a, b := drained(r)
@@ -186,8 +187,8 @@ func TestTheListOfReasons(t *testing.T) {
 // chains of a dead star settle by the duty's own judgment, those of a live one not
 // at all.
 //
-// Spec ST3: It is armed by decommission
-// Spec ST20.
+// Spec ST3: A decommission arms the settle marker of each open chain, unless the star is registered
+// Spec ST20, ND1.
 func TestForce(t *testing.T) {
 	r := newRig(t)
 	a, b := drained(r)

@@ -198,6 +198,9 @@ func sweepHoldsAPage(t *testing.T, keysOf int) {
 	var rep Report
 	var x core.Exchange
 	next, deleted, held := 0, 0, uint64(0)
+	var before runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&before)
 	var pending []core.Effect
 	v := w.step(x.Start(), &env, "s1", []core.Store{"a"}, &rep)
 	pending = append(pending, x.Effects...)
@@ -229,7 +232,7 @@ func sweepHoldsAPage(t *testing.T, keysOf int) {
 	if deleted != keysOf || int(rep.Swept) != keysOf {
 		t.Errorf("%d of %d keys deleted", deleted, keysOf)
 	}
-	if held > 32<<20 {
+	if held > before.HeapAlloc+4<<20 {
 		t.Errorf("%d MiB are held", held>>20)
 	}
 	t.Logf("%d KiB held at most", held>>10)

@@ -123,8 +123,9 @@ func TestAuditorRegisters(t *testing.T) {
 // of them for at most its class's age cap, the two graces of its trim and what the
 // duties take.
 //
-// Spec R36: A bucket of only the express class holds no settled objects. A slot goes within its age cap
-// and two read graces, or later if the backups do not know yet that it is dead
+// Spec R36: A bucket of only the express class holds no settled objects. An absorbed slot goes within
+// about its age cap and two read graces, or later if its batch is damaged or the backups do not know
+// yet that it is dead
 func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 	tier.Long(t)
 	l := rewriteWorld(t)
@@ -174,8 +175,9 @@ func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 // row names is not looked for.
 //
 // Spec ND5: No duty scans the settled objects on a schedule. Every six hours an auditor lists single
-// keys of the chains, to find late writes
-// Spec C14.
+// keys of the chains, and checks the keys of intents that the orphan duty has resolved (C14), to find
+// late writes
+// Spec C14, C34.
 func TestIdleAuditorsOnlyListChains(t *testing.T) {
 	tier.Computing(t)
 	l := rewriteWorld(t)

@@ -146,6 +146,21 @@ func TestAJudgementThatAWrongClockBegan(t *testing.T) {
 			t.Errorf("%s: its grace is over, and it stands", what)
 		}
 	}
+	for uploads := range 2 {
+		l := transit(t)
+		_, p := l.move()
+		p.RunPast(core.KCopyPart)
+		l.Now += l.Dials.OrphanGrace + 1
+		orphanPass(l).RunUntilWait()
+		if _, o := l.onlyIntent(); uploads > 0 {
+			l.Must(core.CreateUpload(core.Obj{Store: "std", Key: o.Key()}, l.Now))
+		}
+		l.Now += tenYears
+		l.runWithClockAhead(orphanPass(l), func(op *core.Op) bool { return op.Kind == core.KReadTail })
+		if len(l.Keys("due/orphan/")) != 1 || len(l.Uploads()) != uploads {
+			t.Errorf("intents %v, and %d of %d uploads", l.Keys("due/orphan/"), len(l.Uploads()), uploads)
+		}
+	}
 }
 
 // TestAFinalWalkThatAWrongClockBegan: the tombstone stays until the stream has been

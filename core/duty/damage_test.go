@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 )
 
 // The row of a damaged log object comes with format 3. It stays while its store does not answer, and
@@ -76,6 +77,23 @@ func TestAnAcceptanceCoversNoFurtherDamage(t *testing.T) {
 		c.Place.Replicas, c.inspect.Bad = []core.Obj{{Key: "object"}}, []format.Records{found}
 		if c.takeFinding(9, &was); c.Found.Accepted != holds || c.Found.Since != was.Since {
 			t.Errorf("with %v damaged, the row is %+v", found, c.Found)
+		}
+	}
+}
+
+// Spec R73, C15, F4, G21.
+func TestALostEntryGetsItsReapCheckInOneTransaction(t *testing.T) {
+	l, object := gcWorld(t)
+	var c RecordCheck
+	c.ref.Key, c.Found.Object = l.Keys("ref/")[0], object.Key
+	c.ref.Ref, _ = format.DecodeRef(l.Row(c.ref.Key).Val)
+	entry := &c.ref.Entries[0]
+	c.Place.First, c.Place.Footer = entry.First, entry.Footer
+	op := markLost(l.Now, &core.Env{Dials: l.Dials}, 1, &c)
+	entry.Lost = true
+	for _, want := range []core.Write{core.Put(c.ref.Key, c.ref.Encode()), plan.ArmReap(&l.Dials, object.Key, entry, l.Now)} {
+		if !slices.Contains(op.Txn, want) {
+			t.Errorf("%s lacks %v", &op, want)
 		}
 	}
 }

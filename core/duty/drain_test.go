@@ -119,7 +119,7 @@ func damagedHeadDoesNotStarve(t *testing.T, good int) {
 // time, and is parked with its reason; one that ends Again comes back for ever.
 //
 // Spec G8: A marker that keeps failing backs off, and after definite failures is parked with its
-// reason; parked is still a watcher
+// reason; parked is still a watcher. One that waits for a missing slot is never parked
 func TestFailedMarkersThinOutAndPark(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		l := newLab(t)
@@ -235,7 +235,7 @@ func drainReadsWhatIsRipe(t *testing.T, notDue int) {
 
 // The biggest reclaim goes first.
 //
-// Spec GC2: GC markers are due at once, and sort by dead bytes, most first
+// Spec GC2: New GC markers are due at once, and sort within their shard by dead bytes, most first
 func TestGCIsDrainedBiggestFirst(t *testing.T) {
 	l := newLab(t)
 	for i := range 5 {

@@ -33,8 +33,8 @@ func honest(d *core.Dials, q keys.Queue) core.Ms {
 // soon as one that is armed now; what an honest clock dated is left alone, an
 // armer that is ahead by the skew and a backoff included.
 //
-// Spec G11: A marker dated by a wrong clock: readers bound how far ahead a marker can be; no
-// reaping while clocks disagree
+// Spec G11: A marker that is dated too far ahead is dated anew, except the backoff of a GC marker. An
+// auditor deletes nothing while its clock disagrees with the store's
 func TestAMarkerOfAWrongClockIsDatedAnew(t *testing.T) {
 	eachQueue(t, func(t *testing.T, q keys.Queue) {
 		if q == keys.GC {
@@ -81,7 +81,7 @@ func (d *Due) identity() string {
 // A confirmed reap-check that is dated anew is confirmed again: nobody knows when
 // it was.
 //
-// Spec G11.
+// Spec G11, L11.
 func TestAReapCheckDatedAnewIsUnconfirmed(t *testing.T) {
 	l := newLab(t)
 	l.armMarker(keys.Reap, 1, l.Now+10*365*24*3_600_000)

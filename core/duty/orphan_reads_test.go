@@ -52,7 +52,7 @@ func TestAFailedReadKeepsAnOrphan(t *testing.T) {
 	}
 }
 
-// Spec R62, R64.
+// Spec R62, R64, OR5.
 func TestARefKeepsAnObjectWithoutAFooterFromTheOrphanDuty(t *testing.T) {
 	l := transit(t)
 	_, p := l.move()
@@ -62,5 +62,20 @@ func TestARefKeepsAnObjectWithoutAFooterFromTheOrphanDuty(t *testing.T) {
 	drainOrphans(l)
 	if !l.HasObject(object) || len(l.Keys("damage/records/")) != 1 {
 		t.Errorf("the objects are %v, and the recorded damage is %v", l.Objects("data/"), l.Keys("damage/"))
+	}
+}
+
+// Spec R65, OR6.
+func TestAFailedReadKeepsAnOrphanFromBeforeARestore(t *testing.T) {
+	for failing, sent := 1, 1; failing <= sent+1; failing++ {
+		l := orphanAtItsSecondLook(t)
+		l.Generation, sent = 2, 0
+		l.deny = func(op *core.Op) (core.Outcome, bool) {
+			sent++
+			return core.Unknown, sent == failing && !op.Mutates()
+		}
+		if orphanPass(l).RunUntilWait(); l.settledObjects() != 1 {
+			t.Errorf("request %d fails, and the object is deleted", failing)
+		}
 	}
 }

@@ -148,9 +148,9 @@ func (l *lab) onlyIntent() (format.Intent, keys.Settled) {
 // whether it exists
 // Spec R61: An intent whose object was never written is resolved without deleting an object
 // Spec R62: The orphan duty deletes an object without a readable footer as an unfinished upload,
-// unless a ref points to it
+// unless a ref points to live records in it or it is from before a restore
 // Spec R63: The orphan duty deletes a complete object to which no ref points
-// Spec R64: The orphan duty keeps an object to which a ref points
+// Spec R64: The orphan duty keeps an object that has a live chunk (R2)
 // Spec OR5: An aged intent is resolved whatever the duty finds at its key. One whose job keeps failing
 // for a definite reason is parked
 func TestOrphanFindings(t *testing.T) {
@@ -303,8 +303,9 @@ func TestOrphanMeetsRetry(t *testing.T) {
 // TestOrphanLateLanding is G3 and C14: what is in flight when its intent is
 // condemned lands after the first look, and does not stay.
 //
-// Spec G3: A request outlives its judgement: two looks, rights with an admission bound, only a
-// sole creator with definite answers resolves its intent
+// Spec G3: A request can land after its object was judged. So an orphan is checked twice, a write has
+// a deadline (which on Google only Nova checks), and only a sole creator with definite answers
+// resolves its intent
 // Spec C14: A PUT is held for longer than intent and grace, the orphan duty runs to its end, then it
 // lands. From format 2 on a sweep removes it, while its key is among the newest 8,192 that are watched.
 func TestOrphanLateLanding(t *testing.T) {
@@ -381,7 +382,9 @@ func TestOrphanUploadsComeBack(t *testing.T) {
 // TestOrphanWasVisible is F2: nothing names the object now, but a ref did until
 // a moment ago, and a reader may hold a plan.
 //
-// Spec F2: An orphan is deleted only at a second look, one read grace after the first
+// Spec F2: The orphan duty deletes an object only at a second look, at least one read grace after the
+// first
+// Spec R49.
 func TestOrphanWasVisible(t *testing.T) {
 	l := transit(t)
 	_, p := l.move()
@@ -509,6 +512,8 @@ func TestOrphanAnswers(t *testing.T) {
 
 // TestOrphanDamaged: an intent that does not decode, or names what it cannot, is
 // parked and touched by nobody.
+//
+// Spec OR5.
 func TestOrphanDamaged(t *testing.T) {
 	l := newLab(t)
 	l.Tolerated = []string{"not a key of nova"} // A retry moves the damaged key.

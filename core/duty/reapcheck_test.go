@@ -80,10 +80,10 @@ func drainReap(l *lab) {
 //
 // Spec R47: The first probe that finds an object dead only schedules a second one, a read grace
 // later
-// Spec R48: An object is deleted only if the second probe finds it dead too
+// Spec R48: A reap-check deletes an object only if the second probe finds it dead too
 // Spec RC4: An object is deleted when it has been wholly dead for a read grace, and the backups know
 // that
-// Spec R46, R49, RC3.
+// Spec R46, R49, RC3, RC1.
 func TestReapTwoPhases(t *testing.T) {
 	l, entry, obj := worldWithReapCheck(t, false)
 	p := reapPass(l)
@@ -113,7 +113,7 @@ func TestReapTwoPhases(t *testing.T) {
 
 // Spec R73: No crash separates arming a reap-check from dropping the ref. A probe that comes too early
 // all the same sees the ref and keeps the object
-// Spec RC6: Any other object is left alone
+// Spec RC6: A live object with too few dead bytes for a GC is left alone
 // Spec RC10.
 func TestReapStands(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, true)
@@ -124,8 +124,8 @@ func TestReapStands(t *testing.T) {
 }
 
 // Spec RC5: A live object with enough dead bytes (R42) gets a GC marker
-// Spec GC1: A probe that finds enough dead bytes arms a GC marker with their number, and with its own
-// marker's class and footer position
+// Spec GC1: A reap-check that finds enough dead bytes arms a GC marker with their number, and with its
+// own marker's class and footer position
 func TestReapHandsToGC(t *testing.T) {
 	l, e, obj := worldWithReapCheck(t, true)
 	l.Stores.ByClass[core.Express] = []core.Store{obj.Store}
@@ -241,7 +241,8 @@ func TestReapAnswers(t *testing.T) {
 // TestReapRefusedDeletes is C21: deletes are refused for an hour; the marker
 // stays, retries thin out, and all goes once they succeed.
 //
-// Spec RC9: The marker stays until the store has confirmed the delete
+// Spec RC9: The marker stays until the store has confirmed the delete, or a probe finds the object
+// absent
 // Spec C21.
 func TestReapRefusedDeletes(t *testing.T) {
 	l, _, obj := worldWithReapCheck(t, false)
@@ -272,9 +273,9 @@ func TestReapRefusedDeletes(t *testing.T) {
 // TestReapWithoutSpace is C36 for this duty: no put passes, and yet what is dead
 // goes, one grace after it was first seen to be; its marker stands until then.
 //
-// Spec C36: The NOSPACE alarm is up, and the auditor restarts (it can get no lease). Space is
+// Spec C36: The NOSPACE alarm is up, and the auditor restarts (it can get no lease). Some space is
 // still freed.
-// Spec R48, RC4.
+// Spec R48, RC4, R47.
 func TestReapWithoutSpace(t *testing.T) {
 	full := func(op *core.Op) (core.Outcome, bool) {
 		for i := range op.Txn {

@@ -1,6 +1,8 @@
 package duty
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"nova/core"
@@ -37,13 +39,13 @@ func retentionWorld(t *testing.T) *lab {
 	return l
 }
 
-// Spec RT5: The watermark is raised to the first record to keep, and older ones are unreadable from
-// then on
+// Spec RT5: The watermark is raised to the first record to keep, and no read that begins later returns
+// older ones
 // Spec RT7: Every pass drops the refs that are wholly below the first record to keep, and arms their
-// objects' reap-checks in the same transaction
-// Spec RT10: The next pass is due when the oldest remaining object or ref to slots expires. If there is
-// none, it is due after one age limit, or later once the stream stays empty. It is always due within 400
-// days
+// objects' reap-checks in the same transaction. While the metastore is full, refs to objects stay
+// Spec RT10: The next pass is due when the oldest remaining object or ref to slots expires. If there
+// is none, it is due after one age limit: sooner if the stream is to be deleted as empty, and later if
+// it stays empty, until an append wakes it. It is always due within 400 days
 // Spec C27: Retention run twice in a row: the second pass writes nothing but its own next marker.
 // Spec G7, RT6, RT8, RT4.
 func TestRetentionLife(t *testing.T) {
@@ -114,9 +116,9 @@ func TestRetentionOfDecades(t *testing.T) {
 // C28: no appends for three times the age: the data is trimmed, its objects go,
 // and only retention's own clock is left.
 //
-// Spec RT2: Every pass arms the next marker, even if the stream is now empty
-// Spec C28: A stream with no appends for three times its age policy: its data is trimmed and its
-// objects go.
+// Spec RT2: Every pass for the current age limit arms the next marker, even if the stream is now empty
+// Spec C28: A stream gets no more appends. Its records expire all the same, and its objects go; slots
+// may wait for the age cap.
 func TestRetentionToTheEnd(t *testing.T) {
 	l := retentionWorld(t)
 	l.armRetention(1)
@@ -258,11 +260,12 @@ func (l *lab) gc() *labProc { return l.startProcess(startPass(keys.GC, runGC)) }
 // Spec R27: GC does not delete its output's intent; the orphan duty does, on seeing the ref
 // Spec GC3: Two reads, of the descriptor and of a ref, find the object's catalog entry
 // Spec GC5: Reads the watermark, fetches the footer, lists the chunks that outlive it
-// Spec GC6: The live chunks become the object's next revision, which has an intent and counts
-// against the byte budget
-// Spec GC8: The old object gets its next watcher before the GC marker is resolved
+// Spec GC6: The live chunks become the object's next revision, which has an intent. What the auditor
+// fetches for it counts against the byte budget (R13)
+// Spec GC8: The old object gets its next watcher before the GC marker is resolved. A missing or
+// damaged one is recorded as damage, and stays under its ref
 // Spec GC9: The revision's own intent is left to the orphan duty
-// Spec R1, RC2, R8.
+// Spec R1, RC2, R8, OR2.
 func TestGCLife(t *testing.T) {
 	l, source := gcWorld(t)
 	row, _ := format.DecodeRef(l.Row(l.Keys("ref/")[0]).Val)
@@ -294,9 +297,9 @@ func TestGCLife(t *testing.T) {
 
 // Spec GC10: Converges: the revision key derives from what does not change until the commit; the
 // marker is the watcher for the whole pass
-// Spec GC8, R28.
-// Spec R31: Until a rewrite commits, each retry computes the same revision, unless a settle rewrite
-// finds more records and so merges other objects
+// Spec GC8, R28, GC4.
+// Spec R31: Until a rewrite commits, each retry that replaces the same objects computes the same
+// revision
 func TestGCCrashSweep(t *testing.T) {
 	l, source := gcWorld(t)
 	n := sweepCuts(l, func(l *lab) *labProc { return l.gc() }, (*lab).settleDown, func(l *lab, at string) {
@@ -319,6 +322,10 @@ func TestGCCrashSweep(t *testing.T) {
 func TestGCOfFodder(t *testing.T) {
 	for name, change := range map[string]func(l *lab){
 		"deleted": func(l *lab) { l.remove(1) },
+		"no ref": func(l *lab) {
+			l.PutRow(keys.Trim(1), format.EncodeNumber(8))
+			l.DeleteRow(l.Keys("ref/")[0])
+		},
 		"retired": func(l *lab) {
 			k := l.Keys("ref/")[0]
 			row, _ := format.DecodeRef(l.Row(k).Val)
@@ -338,10 +345,21 @@ func TestGCOfFodder(t *testing.T) {
 }
 
 // Trimmed to its end, the entry is buried where it is.
+//
+// Spec R73, GC8, C15, F4.
 func TestGCOfNothingLive(t *testing.T) {
 	l, source := gcWorld(t)
 	l.PutRow(keys.Trim(1), format.EncodeNumber(7))
+	sent := l.recordOps()
 	l.gc().RunUntilWait()
+	for _, op := range sent(core.KTxn, "") {
+		puts := func(prefix string) bool {
+			return slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VPut && strings.HasPrefix(w.Version.Key, prefix) })
+		}
+		if puts("ref/") != puts("due/reap/") {
+			t.Errorf("the entry and its reap-check are written apart: %s", &op)
+		}
+	}
 	l.settleDown()
 	if l.HasObject(source) {
 		t.Errorf("the husk stands")
@@ -351,7 +369,7 @@ func TestGCOfNothingLive(t *testing.T) {
 	}
 }
 
-// Two GCs of one object, and one beside a tail-fill of the same entry.
+// Two GCs of one object.
 //
 // Spec R21: GC and tail-fill replace a catalog entry only if it is unchanged; otherwise they leave
 // their output to the orphan duty
@@ -381,6 +399,7 @@ func TestTwoGCsOfOneObject(t *testing.T) {
 // slot is not read, not moved and not deleted.
 //
 // Spec TC2: A GC marker that names a slot leads to a trim-check
+// Spec R52.
 func TestGCOfAChainSlot(t *testing.T) {
 	l := newLab(t)
 	l.mintChain("s", 3, core.Standard)

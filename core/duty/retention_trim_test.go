@@ -69,3 +69,19 @@ func TestARefToSlotsExpiresInPart(t *testing.T) {
 		t.Errorf("watermark %d and markers %v, want 1 and %s", l.mark(1), l.Keys("due/retention"), want)
 	}
 }
+
+// Spec RT10.
+func TestRetentionComesBackSoonAfterAnEmptyStreamGoes(t *testing.T) {
+	l := newLab(t)
+	l.create(1, 100*testAge)
+	l.catalog(1, l.settled(1, []int{1}, l.Now-100*testAge))
+	s, _, _ := l.stream(1)
+	s.DeleteOnEmpty = 1000
+	l.PutRow(keys.Stream(1), s.Encode())
+	l.armRetention(1)
+	l.retention().RunUntilWait()
+	want := keys.DueRetention(keys.ShardOfStream(1, l.Dials.Shards), l.Now+1000+plan.BetweenEmptyChecks(&l.Dials), 1)
+	if !l.HasRow(want) {
+		t.Errorf("the markers are %v, want %s", l.Keys("due/retention"), want)
+	}
+}

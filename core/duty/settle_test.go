@@ -192,7 +192,9 @@ func TestSettleResolves(t *testing.T) {
 // Spec ST11: A chain gets one cut: a settler that finds none fences the chain and proposes one, and
 // all use the first that is stored
 // Spec ST18: Any process can finish a crashed settlement, and keeps the cut if one is stored
-// Spec G22: A marker that arms itself again must not multiply: one transaction arms and resolves it
+// Spec G22: A deferred settlement, a retention pass that expires records, a gated teardown and a
+// trim-check that advances each arm their next marker and resolve their own in one transaction, so
+// markers do not multiply
 func TestSettleConvergesAfterEveryCut(t *testing.T) {
 	tier.Long(t)
 	l := settleWorld(t)

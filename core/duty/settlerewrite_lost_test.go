@@ -275,6 +275,8 @@ func longWriteOffWorld(t *testing.T) *lab {
 
 // A write-off reads every ref of the cluster, which may take longer than a lease is respected. Two
 // auditors that work on one shard must not take the lease from each other for ever.
+//
+// Spec SR8.
 func TestALongWriteOffKeepsItsLease(t *testing.T) {
 	l := longWriteOffWorld(t)
 	began, slow := l.Now, l.settleRewrite()

@@ -11,8 +11,8 @@ import (
 
 // What an era stages: each slot that is read, once.
 //
-// Spec SR15: The small chunks that the streams need are prefetched while the copying runs, unless an
-// output has only small chunks, of 32 slots or more
+// Spec SR15: The small chunks that the streams need from the warm set are prefetched while the copying
+// runs, unless they adjoin a large one, or an output has only small chunks, of 32 sources or more
 // Spec SR28.
 func TestSettleRewriteWarms(t *testing.T) {
 	l := rewriteWorld(t)
@@ -62,7 +62,8 @@ func TestSettleRewriteWarms(t *testing.T) {
 //
 // Spec SR10: The duty reads the slots' footers, and judges their streams, before it asks for any
 // records
-// Spec SR12: An era does not look up a stream again for batches that it has already copied
+// Spec SR12: An era does not look up a stream again for batches that it has already copied, unless a
+// missing slot made it leave refs behind
 // Spec SR14: If no stream needs copying, the marker is resolved, and the duty has asked only for
 // footers
 func TestSettleRewriteReadsOnlyWhatItNeeds(t *testing.T) {
@@ -120,7 +121,8 @@ func TestSettleRewriteWarmsNotWhatIsCopied(t *testing.T) {
 // The tail-fill folds a later window into the standing tail object, and what it
 // supersedes is watched until it is gone.
 //
-// Spec ND4: Merging small objects is no duty of its own: the settle rewrite grows a stream's last one
+// Spec ND4: Merging small objects is no duty of its own: the settle rewrite grows a stream's last one,
+// if sizes and ages allow (SR19)
 // Spec R24, R29, R30, RC2, SR19.
 func TestSettleRewriteTailFill(t *testing.T) {
 	l := newLab(t)
@@ -146,7 +148,7 @@ func TestSettleRewriteTailFill(t *testing.T) {
 // Outputs are split at rows by the cap, and settled one by one.
 //
 // Spec SR20: The other records go into new objects, each with at most `--denorm-output-cap-mib` of
-// them or with one larger ref: no ref is split
+// them or with one larger ref: no ref is split. An object also ends at 16,384 chunks
 func TestSettleRewriteSplitsByTheCap(t *testing.T) {
 	l := newLab(t)
 	l.Dials.OutputCap = 6 * recordSize
@@ -184,7 +186,7 @@ func TestSettleRewriteOfSmallStreamsTakesOnePutEach(t *testing.T) {
 
 // Multipart: parts abreast, and no upload left behind.
 //
-// Spec R9.
+// Spec R9, R12.
 func TestSettleRewriteMultipart(t *testing.T) {
 	l := rewriteWorld(t)
 	l.Dials.PartMin, l.Dials.PartMax = 3*recordSize, 5*recordSize
@@ -249,7 +251,8 @@ func TestSettleRewriteBelowTheWatermark(t *testing.T) {
 
 // SR16: members settle MemberWidth abreast, and no more.
 //
-// Spec SR16: Streams are rewritten 8 at a time (`--auditor-member-parallel`), and quiet ones 64 at a time
+// Spec SR16: A chain's streams are rewritten 8 at a time (`--auditor-member-parallel`), and quiet ones
+// 64 at a time
 func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 	const width, large = 2, 1 << 10 / recordSize
 	for name, c := range map[string]struct {
@@ -328,4 +331,16 @@ func TestSettleRewriteReadsEachFooterOnce(t *testing.T) {
 	l.deny = nil
 	l.settleDown()
 	l.settledCheck("end")
+}
+
+// Spec SR25.
+func TestTrimmedBytesAreNotCounted(t *testing.T) {
+	l := rewriteWorld(t)
+	l.PutRow(keys.Trim(1), format.EncodeNumber(2)) // The first chunk of a ref of two.
+	l.ripe(core.Express)
+	p := l.settleRewrite()
+	p.RunUntilWait()
+	if bytes, spans := p.Notes[core.NoteSettleBytes], p.Notes[core.NoteSettleSpans]; bytes != 12*recordSize || spans != 9 {
+		t.Errorf("counted %d bytes and %d spans", bytes, spans)
+	}
 }

@@ -35,8 +35,8 @@ func rewriteWorld(t *testing.T) *lab {
 // Spec SR17: A stream's rewrite also takes its adjoining records from other batches
 // Spec SR23: When all streams of a batch are copied, a trim-check, due a read grace later, replaces
 // its marker
-// Spec SR25: The bytes and spans that are copied out of slots are counted in `nova.auditor.settle.bytes`
-// and `nova.auditor.settle.spans`
+// Spec SR25: The bytes that are copied out of slots, and the spans that are replaced, are counted in
+// `nova.auditor.settle.bytes` and `nova.auditor.settle.spans`
 // Spec R1, R6, R19, R20.
 func TestSettleRewriteLife(t *testing.T) {
 	l := rewriteWorld(t)
@@ -70,8 +70,8 @@ func TestSettleRewriteLife(t *testing.T) {
 //
 // Spec SR18: After the linger, only streams with at least 8 MiB in slots, or in many slots, are
 // copied; at the age cap, all are
-// Spec SR24: If only small streams were left out, the marker stays, loses its crossing flag, and is next
-// due at its age cap
+// Spec SR24: If only small streams were left out, the marker stays, loses its crossing flag, and is
+// next due at its age cap. Streams beyond the limit of a plan get a further plan
 func TestSettleRewriteLinger(t *testing.T) {
 	l := newLab(t)
 	l.Dials.SizeTrigger = 5 * recordSize
@@ -144,7 +144,8 @@ func TestSettleRewriteSkipsWhatIsNotBelowTheCheckpoint(t *testing.T) {
 	l.settledCheck("end")
 }
 
-// Spec SR8: A lease keeps two auditors from rewriting one chain at once
+// Spec SR8: A lease keeps two auditors from rewriting one chain at once. One that is not renewed for
+// 44 minutes is taken over, and its holder commits nothing more
 // Spec SR9: A marker whose chain is placed elsewhere or already running is skipped, left standing
 func TestSettleRewriteSkipsALeasedChain(t *testing.T) {
 	l := rewriteWorld(t)
@@ -161,8 +162,8 @@ func TestSettleRewriteSkipsALeasedChain(t *testing.T) {
 // C37: the lease vanishes under a live era. Its next commit fails on the compare,
 // and the next pass does what is left, once.
 //
-// Spec C37: The lease of a live process vanishes. Its next commit fails on the compare; nothing is
-// done twice.
+// Spec C37: The lease of a live process vanishes. Its next commit under that lease fails on the
+// compare; nothing is committed twice.
 // Spec SR8.
 func TestSettleRewriteWithoutItsLease(t *testing.T) {
 	l := rewriteWorld(t)
@@ -185,8 +186,8 @@ func TestSettleRewriteWithoutItsLease(t *testing.T) {
 // Cut at every effect, in every way; then everything runs to its end.
 //
 // Spec R28: The duty's own marker resolves last
-// Spec R71: Crash between the commit and arming the source's watcher: the retry copies nothing, and
-// arms it
+// Spec R71: Crash between a settle rewrite's commit and arming the trim-check: the retry copies
+// nothing, and arms it
 // Spec R72: A job arms the next marker and resolves its own in one transaction, which takes effect only
 // once, also after a crash or a lost reply
 // Spec R78: Crash during a settle rewrite: the retry copies only the streams that were not finished
@@ -365,8 +366,8 @@ func TestAnEraTakesSoManyMarkers(t *testing.T) {
 // Markers that ripen while the job runs are taken along; those that were ripe
 // beyond MarkersPerEra are the next job's.
 //
-// Spec SR7: The era extends to the chain's markers that ripen while it runs, for at most half of
-// the job deadline
+// Spec SR7: During the first half of the job deadline, the era also takes the chain's markers that
+// ripen while it runs
 func TestSettleRewriteExtends(t *testing.T) {
 	half := newLab(t).Dials.JobDeadline / 2
 	for _, c := range []struct {

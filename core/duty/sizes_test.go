@@ -11,7 +11,7 @@ import (
 	"nova/internal/testkit/tier"
 )
 
-// Spec C20: Fifty rewrites lose their race. Their outputs are gone after the grace.
+// Spec C20: Fifty rewrites lose their race. The orphan duty deletes their outputs.
 func TestFiftyRewritesLoseTheirRace(t *testing.T) {
 	const streams = 50
 	l := newLab(t)
@@ -79,7 +79,8 @@ func labWithCrowd(t *testing.T, q keys.Queue, n int) *lab {
 	return l
 }
 
-// Spec C29: A million markers stand, ten are due: a pass reads tens of keys, not a million.
+// Spec C29: A million markers are due in an hour, and ten now: a pass reads tens of keys, not a
+// million.
 func TestDrainAmongAMillionMarkers(t *testing.T) {
 	tier.Soak(t)
 	drainReadsWhatIsRipe(t, 1_000_000)

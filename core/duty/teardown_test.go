@@ -76,14 +76,15 @@ func (l *lab) rowsOfStream(id uint64) (left []string) {
 // Spec TD2: The first walk arms a second marker, whose key ends in `~final`
 // Spec TD3: A teardown waits (is gated) while any chain with refs of the stream has a batch marker
 // up to the stream's last slot there
-// Spec TD4: A gated walk makes the batch markers for which it waits due at once; on a busy chain,
-// several deletions do so together
+// Spec TD4: A gated walk makes the batch markers for which it waits due at once, unless they are
+// parked or wait for a missing or damaged slot; on a busy chain, several deletions do so together
 // Spec TD5: Each gated walk is counted
 // Spec TD6: A gated walk drops no ref and arms no reap-check; it tries again in 5 minutes, or in up to
 // 30 on a busy chain
 // Spec TD7: A walk that is not gated drops all refs of the stream
 // Spec TD9: A ref to slots is dropped without a new marker, since the trim-check deletes slots
-// Spec TD10: It purges the trim watermark, the producer handle and the last-writer record
+// Spec TD10: It purges the trim watermark, the producer handle (which Nova never writes) and the
+// last-writer record
 // Spec TD11: It arms the final marker 3 minutes after this walk, and resolves
 // Spec TD13: The final walk deletes the tombstone. The stream's id is not given out again
 // Spec RC2: Retention, teardown, GC and tail-fill each arm a reap-check in the transaction that drops
@@ -133,7 +134,7 @@ func TestTeardownLife(t *testing.T) {
 
 // A parked batch marker gates as well (G13), and is not ripened.
 //
-// Spec G13, TD3.
+// Spec G13, TD3, TD4.
 func TestTeardownGatesOnParkedMarkers(t *testing.T) {
 	l, markers := teardownWorld(t)
 	for _, k := range markers[1:] {
@@ -362,7 +363,7 @@ func TestTwoFinalMarkersAreBothResolved(t *testing.T) {
 
 // The walks await a round, begin it, and await its rewrite.
 //
-// Spec TD3, TD4, TD6.
+// Spec TD3, TD4, TD6, C16.
 func TestABusyChainGatesATeardown(t *testing.T) {
 	l, markers := teardownWorld(t)
 	l.Dials.SpreadSlots, l.Dials.StagedBytes = 1, 0
@@ -370,6 +371,21 @@ func TestABusyChainGatesATeardown(t *testing.T) {
 	l.resolve(markers[2])
 	l.remove(1)
 	refs := len(l.Keys("ref/"))
+	for k, reads := 1, 1; k <= reads+1; k++ {
+		w := l.cloneWorld()
+		reads = 0
+		w.deny = func(op *core.Op) (core.Outcome, bool) {
+			if op.Kind != core.KGet && op.Kind != core.KScan {
+				return core.OK, false
+			}
+			reads++
+			return core.Unknown, reads == k
+		}
+		w.startProcess(startPass(keys.Teardown, runTeardown)).RunUntilWait()
+		if len(w.Keys("ref/")) != refs {
+			t.Fatalf("a failure of read %d opens the gate", k)
+		}
+	}
 	for walk, minutes := range []core.Ms{30, 5, 5} {
 		l.startProcess(startPass(keys.Teardown, runTeardown)).RunUntilWait()
 		if Unripe(l.Now, l.Row(markers[1])) != (walk == 0) {

@@ -1,6 +1,7 @@
 package duty
 
 import (
+	"slices"
 	"testing"
 
 	"nova/core"
@@ -8,7 +9,8 @@ import (
 	"nova/core/keys"
 )
 
-// Spec TC3: The batches of a chain that are finished within the same 30 seconds share a trim-check marker
+// Spec TC3: The batches of a chain that are finished in the same 30-second period share a trim-check
+// marker
 func TestBatchesShareATrimCheckForThirtySeconds(t *testing.T) {
 	for apart, want := range map[core.Ms]int{14_999: 1, 15_000: 2, 30_000: 3} {
 		l := rewriteWorld(t) // It has three batches.
@@ -48,6 +50,7 @@ func TestATrimCheckThatLosesTheCursorStartsOver(t *testing.T) {
 	}
 }
 
+// Spec R57, TC7, TC11.
 func TestSlotsBeyondAMissingOneAreDeleted(t *testing.T) {
 	l := newLab(t)
 	l.mintChain("s", 1, core.Standard)
@@ -57,6 +60,13 @@ func TestSlotsBeyondAMissingOneAreDeleted(t *testing.T) {
 	l.addBatch("s", 1, false, []append1{{2, 1}})
 	l.loseSlot(core.Standard, 0)
 	l.ripe(core.Standard)
+	l.AfterWrite = func(op *core.Op) {
+		puts := func(w core.Write) bool { return w.Verb == core.VPut && w.Version.Key == keys.ChainTrim("s", 1) }
+		compares := func(w core.Write) bool { return w.Verb == core.VIf && w.Version.Key == keys.ChainTrim("s", 1) }
+		if slices.ContainsFunc(op.Txn, puts) && !slices.ContainsFunc(op.Txn, compares) {
+			t.Errorf("the cursors move without a compare: %s", op)
+		}
+	}
 	l.settleRewrite().RunUntilWait()
 	l.deny = func(op *core.Op) (core.Outcome, bool) { return core.Unknown, op.Kind == core.KDelete }
 	for range 3 {
@@ -67,6 +77,15 @@ func TestSlotsBeyondAMissingOneAreDeleted(t *testing.T) {
 		t.Errorf("while deletes fail, the cursors ahead are %+v", ahead)
 	}
 	l.deny = nil
+	pass := func(l *lab) *labProc {
+		l.Now = l.Dials.GraceEnd(l.Now)
+		return l.startProcess(startPass(keys.TrimCheck, runTrimCheck))
+	}
+	sweepCuts(l, pass, func(l *lab) { pass(l).RunUntilWait() }, func(l *lab, at string) {
+		if left := l.Objects("chain/"); len(left) != 1 {
+			t.Errorf("%s: the slots are %v", at, left)
+		}
+	})
 	for range 3 {
 		l.Now = l.Dials.GraceEnd(l.Now)
 		l.startProcess(startPass(keys.TrimCheck, runTrimCheck)).RunUntilWait()

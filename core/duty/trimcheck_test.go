@@ -84,7 +84,7 @@ func (l *lab) drainTrim(until core.Ms) {
 // Spec R56: [trimmed, rewritten) is deleted from every bucket of the epoch's set, then the trimmed
 // cursor moves by compare
 // Spec TC6: One limited read finds the chain's oldest batch marker, and so how far the rewritten
-// cursor may move
+// cursor may move. Only a batch with missing or damaged slots leads to further reads
 // Spec TC8: Rewritten slots are deleted in all buckets of the chain, and only then does the trimmed
 // cursor pass them
 // Spec TC9: The marker is resolved last
@@ -144,7 +144,8 @@ func TestTrimCheckTakesTheBucketsOfTheChain(t *testing.T) {
 // F1: a batch's slots survive one full grace after its own completion, also when
 // the trim-check of another batch runs a moment later.
 //
-// Spec F1: A trim deletes only what was seen to be rewritten one read grace before
+// Spec F1: A trim-check deletes only slots that were seen to be rewritten at least one read grace
+// before
 func TestTrimCheckGivesEachBatchItsGrace(t *testing.T) {
 	l, a, b := trimWorld(t)
 	l.complete(a)
@@ -185,8 +186,8 @@ func TestTrimCheckOfABusyChain(t *testing.T) {
 
 // A parked batch marker still says that its slots are owed (G13).
 //
-// Spec G13: Parking hides a flag: a parked denorm marker's due row stays, only its schedule row
-// goes
+// Spec G13: A parked batch marker still holds up trim-checks, teardowns and a decommission: only its
+// schedule row goes
 // Spec TC6, R54.
 func TestTrimCheckSeesParkedMarkers(t *testing.T) {
 	l, a, b := trimWorld(t)

@@ -31,7 +31,7 @@ func drawMs(t *rapid.T) core.Ms {
 }
 
 // Spec R4: An output's key is computed from its basin, stream, epoch, first record and revision, so a
-// retry that reads the same refs and watermark gets the same one
+// retry that begins at the same record and replaces the same objects gets the same one
 // Spec RC1: `due/reap/{shard}/{graceEndMs}~{objectKey}` carries class, footer window and the
 // confirmed flag
 // Spec SR3.
@@ -254,13 +254,15 @@ func TestNoDirectories(t *testing.T) {
 
 // FuzzParse feeds every parser: it must not panic, and what it accepts must be
 // the key that its maker makes.
+//
+// Spec I15.
 func FuzzParse(f *testing.F) {
 	for _, k := range []string{Star("a/b"), ChainHead("s", 3), Mint("s", 1), Name("b", "n"), Ref(1, 2), Slot("s", 1, 2),
 		Settled{Bucket: "b", Revision: 1}.WithIncarnation(Incarnation{1, 2}).Key(), DueReap(1, 2, "o"), DueGC(1, 2, "o"), SchedDenorm(1, 2, "s", 3, 4),
 		DueTeardown(1, 2, 3, true), Park(GC, "x"), Name(strings.Repeat("~", 300), "="), Decommission("s"), Auditor("a/0"), Pause(GC), Diary("a/0", 7),
 		Stream(1), Trim(1 << 63), Producer(0), Writer(7), StreamLease(9), ChainLease("s/t", 2), SettleClaim("s", 1<<40),
 		ChainConst("s", 1), ChainTrim("s", 1), EmptyHint(3), Notice(250), Token("t"), Restored(2), GenerationObject(2), Log(1, 2, 3),
-		Backup{1, 2, 3, 4}.Manifest(), Backup{1, 2, 3, 4}.Part(5)} {
+		Backup{1, 2, 3, 4}.Manifest(), Backup{1, 2, 3, 4}.Part(5), ReadLease("s", 1, 2, 3)} {
 		f.Add(k)
 		f.Add(k[:len(k)-1])
 		f.Add(k + "0")
@@ -302,6 +304,9 @@ func FuzzParse(f *testing.F) {
 		}
 		if g, err := ParseGenerationObject(k); true {
 			try(GenerationObject(g), err)
+		}
+		if star, ok := StarOfReadLease(k); ok && !strings.HasPrefix(k, ReadLeasesOf(star)) {
+			t.Fatalf("%q was accepted as a lease of %q", k, star)
 		}
 		if span, err := ParseReadLease(ReadLeasesOfChain("s", 1, 2), k); true {
 			try(ReadLease("s", 1, 2, span), err)

@@ -10,7 +10,7 @@ import (
 
 // A parser that FuzzParse does not feed would be one that nothing feeds.
 //
-// Spec I15: Every parser of keys is fuzzed, and so are those of fault plans, mutants and ranges
+// Spec I15: Every parser of `core/keys` is fuzzed, and so are those of fault plans, mutants and ranges
 func TestEveryParserIsFuzzed(t *testing.T) {
 	test, err := os.ReadFile("keys_test.go")
 	if err != nil {

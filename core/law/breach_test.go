@@ -241,12 +241,13 @@ func allBreaches() (all []breach) {
 // again.
 //
 // Spec L1: No bytes without a watcher: objects and unfinished upload parts
-// Spec L2: No ref without bytes that match it, for live streams above their watermark
+// Spec L2: No ref without bytes that match it, for live streams above their watermark, unless a store
+// has lost or damaged them
 // Spec L3: Every acknowledged record of a live stream above its watermark, unless its loss was accepted,
 // is in refs or in a committed slot at or above the checkpoint of an unsettled chain, and reads back
 // once, in order, with the same bytes
 // Spec L13: Teardown leaves no row, deletion frees the address; the deletion time travels with the
-// marker, and the final walk comes a quiesce after the first
+// marker, and the final walk comes a quiesce after the first, less the skew
 // Spec L6, L12, L5, G8.
 func TestBreaches(t *testing.T) {
 	for _, c := range allBreaches() {

@@ -13,8 +13,9 @@ import (
 
 // Spec R19: One metastore write makes an output visible
 // Spec R20: A settle's commit swaps the catalog row in and retires the covered span rows
-// Spec R24: A tail-fill arms the old object's reap-check in its commit, because a retry could not find
-// that object
+// Spec R24: A tail-fill arms each old object's reap-check in its commit, because a retry could not
+// find those objects
+// Spec C37.
 func TestCommitWrites(t *testing.T) {
 	d, l := dials(), newLane(0)
 	tail := l.catalogRow(100, 100)
@@ -144,7 +145,7 @@ func TestHold(t *testing.T) {
 // An object that another attempt wrote by an older watermark holds records that are dead. The
 // commit arms its reap-check, which finds out whether a GC should move the rest out.
 //
-// Spec F17: An output that becomes visible with dead records in it is looked at
+// Spec F17: The commit of an output that has a dead chunk arms its reap-check
 func TestACommitArmsWhatIsDeadInPart(t *testing.T) {
 	d, rows := dials(), newLane(0)
 	a, b := rows.spanRow(4, 100), rows.spanRow(4, 100)

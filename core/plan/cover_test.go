@@ -21,8 +21,8 @@ func standing(cs []format.Chunk) (format.Footer, format.FooterWindow) {
 
 // Spec R16: A publish that loses the race replaces nothing: it reads the winner's trailer and footer and
 // commits what they describe, but only if that covers its first refs
-// Spec R18: If the winning upload ends inside a ref, nothing is committed and the job reports
-// corruption
+// Spec R18: If the winning upload ends inside a span row, or inside the first object that it replaces,
+// nothing is committed and the job reports corruption
 func TestCover(t *testing.T) {
 	d, l := dials(), newLane(0)
 	tail := l.catalogRow(10, 10, 10)               // 0..9

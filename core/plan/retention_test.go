@@ -32,9 +32,9 @@ func drawEntries(t *rapid.T) format.Ref {
 // A row without some entries is still a sound row. It lost exactly what lies below the
 // point, and loses nothing more the second time.
 //
-// Spec RT8: A catalog row that has expired in part loses just its expired entries
-// Spec G7: A catalog entry is live as a whole: live-from is raised, and the probe counts chunks
-// below it as dead
+// Spec RT8: A catalog row that has expired in part loses just its expired entries and chunks
+// Spec G7: Retention raises the live-from of an entry that has expired in part, and the probe counts
+// the chunks below it as dead
 func TestShed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		row := drawEntries(t)
@@ -73,7 +73,7 @@ func TestShed(t *testing.T) {
 // What expires is a prefix, and it ends where the first record stands that has
 // not expired, as far as the row can say.
 //
-// Spec RT4: The records' arrival times give the first record to keep; only records that have refs are
+// Spec RT4: The records' arrival times give the first chunk to keep; only records that have refs are
 // considered
 func TestExpire(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -123,7 +123,8 @@ func TestBoundary(t *testing.T) {
 // A row whose slots are lost still covers the same records: lost ranges in entries marked
 // so, the rest in span rows.
 //
-// Spec G21: A range that is truly lost: an explicit lost entry
+// Spec G21: Once an operator accepts the loss of a slot or a settled object, its records are marked as
+// lost
 func TestLose(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		row := format.Ref{Kind: format.SpanRow, First: 5, Star: "s", Epoch: 3, Stores: []core.Store{"a"}}

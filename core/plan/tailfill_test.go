@@ -75,7 +75,7 @@ func TestWhereAMergeStops(t *testing.T) {
 	}
 }
 
-// Spec R30.
+// Spec R30, R31.
 func TestTheKeyOfAMerge(t *testing.T) {
 	d, l := core.SpecDials(), newLane(0)
 	c, entries := l.tailOf([]int64{1, 1, 1}, 1)

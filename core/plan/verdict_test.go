@@ -8,10 +8,10 @@ import (
 	"nova/core/keys"
 )
 
-// Spec R41: A probe leaves an object alone if a chunk is live, and under 64 MiB or under half of it
-// is dead
-// Spec R42: A probe asks for GC if a chunk is live, and at least 64 MiB and half of the object are
-// dead
+// Spec R41: A probe leaves an object alone if a chunk is live, and under 64 MiB or under half of its
+// chunks' bytes are dead
+// Spec R42: A probe asks for GC if a chunk is live, and at least 64 MiB and half of the chunks' bytes
+// are dead
 // Spec R43: A probe finds an object deletable if no chunk is live
 // Spec RC11.
 func TestFold(t *testing.T) {
@@ -38,7 +38,7 @@ func TestFold(t *testing.T) {
 }
 
 // Spec R2: Only an object's footer and the metastore decide what is live: a chunk is live exactly if a
-// ref points to it and its stream is not deleted
+// ref has live records in it and its stream is not deleted
 // Spec R45: A probe looks up each chunk's first record, and counts the chunk dead unless that ref
 // covers it in this object
 // Spec G7.

@@ -37,10 +37,12 @@ func (r *rig) setEntry(change func(e *format.Entry)) {
 	r.PutRow(h.Key, h.Encode())
 }
 
-// Spec R37: A probe costs one ranged GET of the footer
+// Spec R37: A reap-check's probe costs at most one ranged GET, of the footer, whose position its
+// marker has
 // Spec R38: It finds the ref of each chunk (one lookup serves all chunks that the ref covers)
 // Spec R39: Chunks of deleted streams are dead without a read of their refs
-// Spec R44: A probe reports an object that is already deleted as gone
+// Spec R44: A probe reports an object that is already deleted as gone, unless another process has
+// deleted it and its footer is still cached
 // Spec R2, R41, R42, R43, R45, RC11, C6.
 func TestProbe(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -102,8 +104,8 @@ func TestProbe(t *testing.T) {
 // never retried for ever.
 //
 // Spec R60: The orphan duty finds the footer by reading the object's end
-// Spec C41: Zero-byte object, object shorter than a trailer, range beyond the end (416): judged,
-// never retried for ever.
+// Spec C41: Zero-byte object, object shorter than a trailer, range beyond the end (416): a probe
+// judges it. It is deleted, or recorded as damaged if a ref names live records in it.
 func TestProbeTorn(t *testing.T) {
 	for name, stands := range map[string]string{"empty": "", "short": "x", "a fence": format.EncodeFence("s", 1, 2), "noise": string(make([]byte, 300))} {
 		for _, named := range []bool{false, true} {

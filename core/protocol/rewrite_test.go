@@ -43,14 +43,14 @@ var scenes = map[string]func(t *testing.T) (*rig, uint64){
 
 // Spec R1: Settle rewrite, GC and tail-fill choose different records, and copy them by one
 // protocol: read, write a new object, switch the refs
-// Spec R26: A settle rewrite deletes an intent as soon as the output has its ref, unless it has
-// adopted the intent or an upload got no answer
+// Spec R26: A settle rewrite deletes an intent as soon as the output has its ref, unless another
+// attempt shares the intent or an upload got no answer
 // Spec SR21: Every output has an intent, and its upload cannot overwrite an object
 // Spec SR22: Each output has a commit that makes it visible, and then its intent is resolved
 // Spec OR1: `due/orphan/{shard}/{objectKey}`: the intent that every auditor publish arms before its
 // PUT, with the object's store and its birth time
 // Spec OR2: The publisher resolves it after its commit, with the exceptions of R26 and R27
-// Spec R46, R81, RC3.
+// Spec R46, R81, RC3, R23, RC1.
 func TestRewriteLife(t *testing.T) {
 	for name, scene := range scenes {
 		t.Run(name, func(t *testing.T) {
@@ -242,9 +242,9 @@ func TestRewriteRefuses(t *testing.T) {
 // TestRewriteSources: replicas are tried in order; only what is definite in every
 // one of them is a lost or damaged source (C8, C25).
 //
-// Spec C8: A source chunk's GET fails for good in the middle of a rewrite. Nothing is committed;
-// and a second, independent check (ranges, counts, bytes, checksums of inputs equal those of
-// outputs) would have stopped it too.
+// Spec C8: A source chunk's GET fails for good in the middle of a rewrite. Nothing is committed. An
+// independent check refuses an output whose footer differs from its inputs in ranges, counts, sizes or
+// checksums.
 func TestRewriteSources(t *testing.T) {
 	slot := func(n uint64) string { return keys.Slot("star", 4, n) }
 	for name, c := range map[string]struct {

@@ -45,6 +45,7 @@ func (r *rig) putSpanRow(first, slot uint64, sizes ...int64) uint64 {
 	for _, n := range sizes {
 		other := format.Chunk{Stream: rigStream + 1, First: first, Count: 1, Len: 11, CRC: world.BlobCRC(99, 0, 11)}
 		c := format.Chunk{Stream: rigStream, First: first, Count: 3, Off: 11, Len: n, CRC: world.BlobCRC(slot, 5, n), Oldest: core.Ms(first), Newest: core.Ms(first + 2)}
+		c.FirstTimestamp, c.LastTimestamp = first, first+2
 		tail, w := format.EncodeTail(format.SlotObject, 11+n, []format.Chunk{other, c})
 		body := world.Join(world.BlobRange(99, 0, 11), world.BlobRange(slot, 5, n))
 		for _, s := range row.Stores {

@@ -36,8 +36,8 @@ func stepName(m *Rewrite, op *core.Op) string {
 // leads to a deletion, and the intent goes only where everything was answered.
 //
 // Spec R25: A rewrite resolves its intent only once a ref names the object
-// Spec C5: A stat is answered by a timeout, a 403, a 408, a 500, a 503. None of them is "absent".
-// A table: every reply of the store and the metastore × every duty → what it does.
+// Spec C5: A stat is answered by a timeout, a 403, a 408, a 500, a 503. None of them is "absent". A
+// table: every reply of a bucket and the metastore × every duty → what it does.
 // Spec C10: A commit timed out but was applied; its retry loses the compare to itself. Success,
 // nothing cleaned up.
 // Spec C13: Complete applied, reply lost, retry answers NoSuchUpload. Success. The same answer

@@ -93,7 +93,7 @@ func TestARestoreWaitsForAStoreThatIsNotNamedAsLost(t *testing.T) {
 	}
 }
 
-// Spec L14.
+// Spec L14, TD13.
 func TestALossNeedsAPerson(t *testing.T) {
 	for name, test := range map[string]struct {
 		lose func(c *cluster, id uint64)

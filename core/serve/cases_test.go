@@ -100,7 +100,8 @@ func TestASlotThatLandsAfterItsFenceIsNotAcknowledged(t *testing.T) {
 
 // G16: a store of three is away. The star goes on without it, and loses nothing.
 //
-// Spec G16: A replicated slot is half there: write-all, read-any, fence-any
+// Spec G16: A replicated slot is half there: write-all, read-any, fence-any. After a store fails,
+// `--min-replicas` copies suffice
 func TestStoreAway(t *testing.T) {
 	w := newWorld(t, 5, "a", "b", "c")
 	c := newClient(w)
@@ -179,8 +180,8 @@ func TestEveryStoreAway(t *testing.T) {
 
 // G19: a stream's tail lies in an epoch that two crashes have left behind.
 //
-// Spec ST5: A star settles a chain that keeps it from opening a stream; the duty settles those that
-// nobody else does
+// Spec ST5: A star settles a chain that keeps it from opening a stream, if that chain's star is gone
+// or is being taken over; the duty settles those that nobody else does
 // Spec G19: An open first settles the epoch that the stream's writer record names, even if that star
 // has begun others since
 // Spec OR3.
@@ -213,10 +214,10 @@ func TestOpenAfterTwoCrashes(t *testing.T) {
 // C19: an append after the tombstone is refused, never acknowledged; the other
 // streams of its slot are not held up.
 //
-// Spec C19: A writer commits after the tombstone. It is never acknowledged: the client is told that the
-// stream is not found, to ask again if the name has or gets a new stream, or, while etcd is full, that
-// the append is undecided.
-// Spec F10, G6.
+// Spec C19: A writer commits after the tombstone. It is never acknowledged: the client is told that
+// the stream is not found, to ask again if the name has or gets a new stream and its session has
+// appended nothing, or, while etcd is full, that the append is undecided.
+// Spec F10, G6, F16.
 func TestAppendAfterTombstone(t *testing.T) {
 	w := newWorld(t, 11, "a")
 	c := newClient(w)
@@ -228,6 +229,14 @@ func TestAppendAfterTombstone(t *testing.T) {
 	var d Delete
 	if v := once(w, "del", func(t core.Turn, e *core.Env) core.Verdict { return d.Step(t, e, x) }); v != core.Done || d.Reason != None {
 		t.Fatalf("delete: %s, %s", v, d.Reason)
+	}
+	left := map[string]int{keys.Notices: 1, keys.Stream(x): 1} // The first read of each gets no answer.
+	w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
+		if op.Kind == core.KGet && left[op.Key] > 0 {
+			left[op.Key]--
+			return machinetest.Dropped
+		}
+		return machinetest.NoFault
 	}
 	a := c.await(p, c.append(p, x, y))
 	if a.Outcome != Acked || a.Acks[0].Reason != Deleted || a.Acks[1].Reason != None {
@@ -305,7 +314,7 @@ func TestAnIdleStarRegistersAnew(t *testing.T) {
 
 // G20: record times do not decrease, and are not ahead of the star's clock.
 //
-// Spec G20: A future record time: the star clamps record times
+// Spec G20: The star caps the record times by which retention goes at its own clock plus the skew
 func TestRecordTimesAreClamped(t *testing.T) {
 	for _, c := range []struct{ limit, last, oldest, newest, o, n core.Ms }{
 		{100, 0, 10, 20, 10, 20},
@@ -353,7 +362,8 @@ func (w *world) batchOf(star string, epoch uint64, n int) (protocol.Chain, []pro
 // Spec R53: The checkpoint never passes a slot that has no batch marker yet
 // Spec R54: An absorbed slot counts as not yet rewritten exactly as long as its batch marker exists
 // Spec ST17: Refs into the chain's slots arm batch markers exactly as a live absorb would
-// Spec G15: A zombie's absorb has nothing to compare: head and writer record, only beyond the end
+// Spec G15: An absorb compares the chain's head and the writer record, and adds only records beyond
+// the stream's end
 // Spec SR1: Each absorbed batch gets one batch marker, whether a running star, a closing star or a
 // settler absorbs it
 // Spec G14.
@@ -412,8 +422,8 @@ func TestAbsorbersRace(t *testing.T) {
 
 // The checkpoint goes nowhere without the marker as it was armed (G14).
 //
-// Spec G14: A batch marker resolved or overwritten before the checkpoint covers it: compared by
-// the checkpoint, merged by compare, skipped by eras
+// Spec G14: Until the checkpoint covers a batch marker, eras skip it and absorbs merge into it by
+// compare. The checkpoint compares it too
 // Spec R53, R54.
 func TestCheckpointComparesTheMarker(t *testing.T) {
 	w := newWorld(t, 21, "a")
@@ -451,8 +461,8 @@ func TestCheckpointComparesTheMarker(t *testing.T) {
 // C35: a batch that names hundreds of streams, and one whose chunks make more rows than a
 // transaction holds, stay within etcd's limits (core.CheckTxn, at every send).
 //
-// Spec C35: A batch with 500 streams; a stream with 100,000 rows deleted. Transactions stay inside
-// 128 operations and 1.5 MiB, and a cut between any two of them converges.
+// Spec C35: A batch with 500 streams; a stream with 100,000 rows deleted. Transactions stay inside 128
+// compares, 128 writes and 1.5 MB, and a cut between any two of them converges.
 // Spec G9.
 func TestWideAndDeepBatches(t *testing.T) {
 	tier.Long(t)
@@ -541,7 +551,9 @@ func TestSettleOverLostSlots(t *testing.T) {
 // Two settlers of one chain, one of which is paused anywhere and goes on after its
 // session has gone: one cut, and every record once.
 //
-// Spec ST10: Takes the settlement claim; another settler's claim leaves the marker standing
+// Spec ST10: A settler takes the chain's claim. Another settler's claim leaves the marker standing
+// until it is 30 seconds old, and is then taken over; each takeover doubles that time, up to 44
+// minutes
 // Spec G15, ST11.
 func TestTwoSettlers(t *testing.T) {
 	for k := range 120 {
@@ -604,8 +616,8 @@ func TestTwoSettlers(t *testing.T) {
 // nothing, however the policy came, and every stream with refs and a policy has
 // exactly one clock of that policy, whatever replies are lost.
 //
-// Spec RT1: A stream with an age limit gets its retention marker with its first ref, due when that ref's
-// last record expires, or is 400 days old
+// Spec RT1: A stream with an age limit gets its retention marker with its first ref, due when that
+// ref's last record expires, or is nearly 400 days old
 // Spec RT14.
 func TestRetentionIsArmedAtTheBirthCommit(t *testing.T) {
 	for seed := range uint64(60) {
@@ -751,7 +763,7 @@ func TestOpensShareOneWalk(t *testing.T) {
 // R58: a star absorbs and never trims: it deletes nothing, and moves no trim
 // cursor.
 //
-// Spec R58: Only auditors delete absorbed slots; stars never do
+// Spec R58: Auditors trim absorbed slots; stars never delete them
 func TestTheAbsorbNeverTrims(t *testing.T) {
 	w := newWorld(t, 3, "a", "b")
 	c := newClient(w)
@@ -829,5 +841,20 @@ func TestAMintSkipsOnlySettledChains(t *testing.T) {
 	}
 	if got := unsettled(rows); !slices.Equal(got, []uint64{1, 3, 4}) {
 		t.Errorf("the epochs %v are announced", got)
+	}
+}
+
+// Spec F10.
+func TestARollAcknowledgesNothingOfADeletedStream(t *testing.T) {
+	w := newWorld(t, 11, "a", "b")
+	c, p := newClient(w), w.star("p1", "s1")
+	x := w.create("x")
+	c.mustOpen(p, x)
+	c.await(p, c.append(p, x))
+	var d Delete
+	once(w, "del", func(t core.Turn, e *core.Env) core.Verdict { return d.Step(t, e, x) })
+	w.Bucket("b").Down = true
+	if a := c.await(p, c.append(p, x)); a.Outcome != Acked || a.Acks[0].Reason != Deleted {
+		t.Fatalf("append: %+v", a)
 	}
 }

@@ -139,6 +139,7 @@ func TestWithoutStreamIdleNoStreamLeavesMemory(t *testing.T) {
 	}
 }
 
+// Spec ST5.
 func TestATakeOverReadsEachSlotOnce(t *testing.T) {
 	const slots = 20
 	w, c, p, _, ids := leaseless(t, 100)

@@ -8,7 +8,7 @@ import (
 
 // The life of a star: create, open, append, absorb, close, settle.
 //
-// Spec ST2: It is armed at a star's close
+// Spec ST2: A star's orderly end arms its chain's settle marker
 // Spec OR3: A slot has no intent, because storing it commits it
 func TestLife(t *testing.T) {
 	w := newWorld(t, 1, "a", "b", "c")

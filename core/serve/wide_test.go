@@ -12,6 +12,13 @@ import (
 // Spec C35.
 func TestAWideAbsorbSurvivesACrashAfterEachTransaction(t *testing.T) {
 	tier.Computing(t)
+	t.Run("star", func(t *testing.T) { absorbWithCrashes(t, func() absorbStep { return new(protocol.Absorb).Step }) })
+	t.Run("settlement", func(t *testing.T) { absorbWithCrashes(t, func() absorbStep { return new(protocol.WideAbsorb).Step }) })
+}
+
+type absorbStep func(core.Turn, *core.Env, *protocol.Batch) core.Verdict
+
+func absorbWithCrashes(t *testing.T, newAbsorb func() absorbStep) {
 	const streams = 500
 	w := newWorld(t, 23, "a")
 	w.Dials.AbsorbEvery = 1 << 40
@@ -26,9 +33,9 @@ func TestAWideAbsorbSurvivesACrashAfterEachTransaction(t *testing.T) {
 	p.Crash()
 	finish := func(w *world) {
 		if chain, slots := w.batchOf("s1", 1, streams); len(slots) > 0 {
-			var a protocol.Absorb
+			step := newAbsorb()
 			once(w, "absorber", func(t core.Turn, e *core.Env) core.Verdict {
-				return a.Step(t, e, &protocol.Batch{Chain: &chain, Slots: slots})
+				return step(t, e, &protocol.Batch{Chain: &chain, Slots: slots})
 			})
 		}
 		if _, left := w.batchOf("s1", 1, streams); len(left) > 0 || len(w.Keys("ref/")) != streams {

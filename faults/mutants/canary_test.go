@@ -26,7 +26,7 @@ const (
 	canaryMost   = 40
 )
 
-// Spec I7: A canary fails a known share of seeds, so that a silent pipeline shows
+// Spec I7: A canary fails between 5 and 40 of 50 seeds, so that a silent pipeline shows
 func TestCanary(t *testing.T) {
 	tier.Mutants(t)
 	root, err := faults.ModuleRoot(".")

@@ -30,7 +30,8 @@ var (
 // does it, so that one run is enough. A stale seed costs a search.
 //
 // Spec I17: Every mutant is killed by the model, script or test that it names, or by its recorded seed
-// or one that a search finds. `nova sim mutants` demands a kill by the named law on each range of seeds
+// or one that a search finds. Of those that core seeds kill, `nova sim mutants` demands a kill by the
+// named law on each range of seeds
 // Spec I20: What a client is told is compared with what is stored: seeds kill the mutants
 // `trim-is-told-and-not-done`, `policy-is-told-and-not-set`, `read-plans-nothing` and
 // `read-claims-bytes-that-never-came`

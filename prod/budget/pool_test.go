@@ -75,7 +75,7 @@ func TestTheLineIsKept(t *testing.T) {
 	})
 }
 
-// Spec H4: A client that is silent keeps the memory that it holds, until others need it
+// Spec H4: A silent reader or long upload keeps the memory that it holds, until others need it
 func TestOnlyWhoStandsStillIsRecalled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(100)

@@ -43,8 +43,8 @@ func TestOwner(t *testing.T) {
 
 // R79: each key is deleted through its owner, and its copy there goes.
 //
-// Spec R79: If object caches are configured, a delete of records goes by way of them and evicts the object from
-// them
+// Spec R79: If object caches are configured, a delete of records goes through the cache that owns the
+// object, and evicts it there
 func TestTierDeletesThroughTheOwners(t *testing.T) {
 	g := newRig(t, nil)
 	second := httptest.NewServer(g.proxy) // the same memory, another address
@@ -78,7 +78,7 @@ func TestTierDeletesThroughTheOwners(t *testing.T) {
 // R80: a cache that is down, that errs, that hangs, or that has other keys does not
 // stop a delete.
 //
-// Spec R80: If a cache fails, the delete goes straight to the store
+// Spec R80: If a cache gives no answer or an error of its own, the delete goes straight to the store
 func TestTierFallsBack(t *testing.T) {
 	tier.Long(t)
 	for name, handler := range map[string]http.HandlerFunc{

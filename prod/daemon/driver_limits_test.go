@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/internal/testkit/memstores"
 	"nova/prod/exec"
 )
@@ -31,15 +32,18 @@ func TestAnAuditorKeepsToItsRates(t *testing.T) {
 		config AuditorConfig
 		op     func(core.Obj) core.Op
 		count  int
+		class  core.Class
 	}{
-		{AuditorConfig{ID: "requests", RequestsPerSecond: 10}, core.Stat, 64 + 30}, // The first 64 are a burst.
-		{AuditorConfig{ID: "deletes", DeletesPerSecond: 10}, core.Delete, 30},
+		{AuditorConfig{ID: "requests", RequestsPerSecond: 10}, core.Stat, 64 + 30, core.Standard}, // The first 64 are a burst.
+		{AuditorConfig{ID: "deletes", DeletesPerSecond: 10}, core.Delete, 30, core.Standard},
+		{AuditorConfig{ID: "express", RequestsPerSecond: 10}, core.Stat, 64 + 30, core.Express},
+		{AuditorConfig{ID: "keys", RequestsPerSecond: 10, DeletesPerSecond: 1000}, core.Delete, 30, core.Standard},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, _ := clusterOn(t, core.SpecDials())
 			driver, began := auditorsDriver(t, c, tc.config), time.Now()
 			for i := range tc.count {
-				op := tc.op(core.Obj{Store: c.Stores.Home(core.Standard), Key: fmt.Sprint("k", i)})
+				op := tc.op(core.Obj{Store: c.Stores.Home(tc.class), Key: fmt.Sprint("k", i)})
 				if r := driver.Do(t.Context(), op); r.Outcome != core.OK && r.Outcome != core.Absent {
 					t.Errorf("%s: %v", op.Key, r.Outcome)
 				}
@@ -101,4 +105,28 @@ func TestASessionKeepsAFooterForItsLifetime(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// Spec ST13.
+func TestAnAuditorKeepsDroppedSlotsForADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := clusterOn(t, core.SpecDials())
+		a, err := c.StartAuditor(AuditorConfig{ID: "aud"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer a.Kill()
+		if kept := a.host.env.Dials.KeepDropped; kept != 24*3_600_000 {
+			t.Errorf("dropped slots stay for %d ms", kept)
+		}
+	})
+}
+
+// Spec GC6.
+func TestBothKindsOfRewriteBeginOutputs(t *testing.T) {
+	for q, want := range map[keys.Queue]bool{keys.Denorm: true, keys.GC: true, keys.Retention: false} {
+		if got := beginsOutput(core.Path{}.Then(core.Branch(q)), keys.Trim(1)); got != want {
+			t.Errorf("a read of the watermark by %s begins an output: %v", q, got)
+		}
+	}
 }

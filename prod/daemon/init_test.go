@@ -32,8 +32,8 @@ func refused(t *testing.T, err error, says ...string) {
 	t.Log(err)
 }
 
-// Spec B2: A bucket belongs to a cluster by what both say; whatever does not agree is
-// refused. A bucket that the cluster knows never gets a new object
+// Spec B2: A bucket belongs to a cluster only if the metastore and the bucket's identity object both
+// say so; otherwise it is refused. Neither a start nor `nova init` replaces a missing identity object
 func TestABucketBelongsToItsCluster(t *testing.T) { synctest.Test(t, testABucketBelongsToItsCluster) }
 func testABucketBelongsToItsCluster(t *testing.T) {
 	stores := memstores.StartWith(t, DefaultDials(), [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, "more")

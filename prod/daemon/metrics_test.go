@@ -70,6 +70,7 @@ func TestTheSpecificationsMetrics(t *testing.T) {
 		{"nova.auditor.probe.verdicts", "verdict", "gc-worthy", core.NoteProbeGCWorthy},
 		{"nova.auditor.probe.verdicts", "verdict", "reapable", core.NoteProbeReapable},
 		{"nova.auditor.probe.verdicts", "verdict", "gone", core.NoteProbeGone},
+		{"nova.auditor.probe.verdicts", "verdict", "failed", core.NoteProbeFailed},
 		{"nova.auditor.teardown.gated", "", "", core.NoteTeardownGated},
 		{"nova.auditor.slots.trimmed", "", "", core.NoteSlotsTrimmed},
 		{"nova.auditor.settle.bytes", "", "", core.NoteSettleBytes},

@@ -65,7 +65,7 @@ func TestNodesOfRows(t *testing.T) {
 // A star is decommissioned: while it lives it is refused; once it
 // is closed everything of it goes but the record, and its name serves nobody.
 //
-// Spec ST20.
+// Spec ST20, ST2.
 func TestAStarIsDecommissioned(t *testing.T) {
 	tier.Long(t)
 	synctest.Test(t, testAStarIsDecommissioned)
@@ -82,7 +82,8 @@ func testAStarIsDecommissioned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	star, err := c.StartStar(StarConfig{ID: "s1"})
+	tally := &Tally{}
+	star, err := c.StartStar(StarConfig{ID: "s1", Tally: tally})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,8 +104,10 @@ func testAStarIsDecommissioned(t *testing.T) {
 	if done || err != nil || len(r.Blockers) != 1 || r.Blockers[0].Reason != admin.NotDrained {
 		t.Fatalf("of a star that lives: %v %+v, %v", done, r, err)
 	}
-	if err := star.Close(ctx); err != nil {
-		t.Fatal(err)
+	stop := NewShutdown(c.Log)
+	stop.Stars = []*Star{star}
+	if err := stop.Run(); err != nil || tally.Of(core.NoteChainClosed) != 1 {
+		t.Fatalf("the shutdown has armed no settle marker: %v", err)
 	}
 	aud, err := c.StartAuditor(AuditorConfig{ID: "aud"})
 	if err != nil {

@@ -35,6 +35,8 @@ func (s readCounter) Open(ctx context.Context, key string, off, n int64) (io.Rea
 }
 
 // A backlog of ten times the fetch cache is rewritten with requests by slot and object.
+//
+// Spec R5.
 func TestABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 	tier.Computing(t)
 	synctest.Test(t, testABacklogBeyondTheCacheCostsBySlot)

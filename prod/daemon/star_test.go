@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
 	"nova/prod/exec"
@@ -116,6 +117,7 @@ func testAStarTakesRecordsIn(t *testing.T) {
 	}
 }
 
+// Spec RT11, RT12.
 func TestRecordsComeBackInOrder(t *testing.T) { synctest.Test(t, testRecordsComeBackInOrder) }
 func testRecordsComeBackInOrder(t *testing.T) {
 	c := cluster(t)
@@ -185,6 +187,14 @@ func testRecordsComeBackInOrder(t *testing.T) {
 	}
 	if _, err := s.Trim(ctx, ids[0], 50); err != nil {
 		t.Error(err)
+	}
+	armed := false
+	if _, err := c.Rows(ctx, 0, "due/retention/", "due/retention0", func(r core.Row) error {
+		due, err := keys.ParseDue(r.Key)
+		armed = armed || due.Stream == keys.TrimOf(ids[0])
+		return err
+	}); err != nil || !armed {
+		t.Errorf("the trim has armed no marker: %v", err)
 	}
 	if _, err := s.Read(ctx, ids[0], 7, 5, func(*Record) error { return nil }); Reason(err) != serve.Trimmed {
 		t.Errorf("a read below the watermark: %v", err)

@@ -16,7 +16,7 @@ import (
 
 // An auditor removes what has landed after the duties had finished with its key.
 //
-// Spec C1, C14, G17, OR7.
+// Spec C1, C14, G17, OR7, ND5.
 func TestStragglersAreRemoved(t *testing.T) {
 	tier.Long(t)
 	synctest.Test(t, testStragglersAreRemoved)

@@ -42,7 +42,7 @@ func TestAStoreWithoutConditionsIsRefusedAtTheStart(t *testing.T) {
 
 // Each retry waits for the backups again, and that time counts as overdue too.
 //
-// Spec C21.
+// Spec C21, SR29.
 func TestRefusedDeletesShowInTheMetrics(t *testing.T) {
 	tier.Computing(t)
 	synctest.Test(t, testRefusedDeletesShowInTheMetrics)

@@ -267,8 +267,8 @@ const mebi = 1 << 20
 // TestVerifyOfManyKeys (C33): 202,000 objects are verified part by part, in a part
 // of the memory that they take together: 2 MiB for a thousand.
 //
-// Spec C33: Five million keys under a prefix: `nova verify --quick` and a decommission's sweep stay
-// under 300 MiB.
+// Spec C33: `nova verify --quick` of five million objects in 50,000 streams, and a decommission's
+// sweep of five million slots, stay under 300 MiB. Verify holds one stream or chain whole.
 func TestVerifyOfManyKeys(t *testing.T) {
 	tier.Computing(t)
 	v := newVast(2000)

@@ -41,7 +41,7 @@ func TestSeedsOfPowerCuts(t *testing.T) {
 // One request follows another, good or bad, while system calls fail, the disk fills, the clock jumps and the server
 // restarts. Each gets the answer of a map, or Unknown after a fault. The reserve and the ballast follow the disk.
 //
-// Spec G3.
+// Spec G3, G10, C5.
 func TestSeedsOfRequests(t *testing.T) {
 	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {

@@ -172,6 +172,7 @@ func TestContract(t *testing.T) {
 	}
 }
 
+// Spec G10.
 func TestNoAnswer(t *testing.T) {
 	t.Run("cancelled", func(t *testing.T) { // Over TCP: an etcd in the process may answer all the same.
 		s := open(t, tcpClient, "/no-answer/", nil)

@@ -85,6 +85,7 @@ func TestAssemble(t *testing.T) {
 	})
 }
 
+// Spec C8.
 func TestAbsentSource(t *testing.T) {
 	bodies(t, func(t *testing.T, f *fixture, src string) {
 		gone := core.Obj{Store: "a", Key: "gone"}
@@ -213,9 +214,9 @@ func (slowDown) Throttled() bool { return true }
 // and few requests are wasted.
 //
 // Spec R14: Every write of a rewrite counts against the request budget, and so does every read of its
-// sources that no cache served
-// Spec C31: 503 for everything above 100 requests a second: the auditor settles near it, and the
-// serving side's latency is not what pays.
+// sources that no cache served. Repeats after a 409 or 429 are not counted
+// Spec C31: 503 for everything above 100 requests a second: the auditor settles near it, and nine
+// appends in ten take at most twice their usual time.
 // Spec L7.
 func TestBudgetSettlesNearWhatTheStoreTakes(t *testing.T) {
 	synctest.Test(t, budgetSettles) // with a clock of its own, so that the load of the machine does not matter

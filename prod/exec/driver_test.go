@@ -72,8 +72,10 @@ func TestRunGathersGets(t *testing.T) {
 }
 
 // Spec RC7: Where the store can, one request deletes up to 1,000 objects. It counts once against the
-// request budget, and each object against `--deletes-per-second`
-// Spec RC8: Collected deletes are sent when there are enough for a request, or 5 ms after the first
+// request budget. The objects are paced by the lower of `--deletes-per-second` and
+// `--requests-per-second`
+// Spec RC8: Collected deletes are sent when there are enough for a request, or 5 ms after the first,
+// as their rate allows (RC7)
 // Spec C39.
 func TestRunGathersDeletes(t *testing.T) { synctest.Test(t, testRunGathersDeletes) }
 

@@ -17,6 +17,8 @@ import (
 
 // Machines send reads and transactions that share requests, while the metastore fails, a guard withholds some, and
 // machines are dropped. Each gets the answer that it would have got alone, and no transaction lands twice.
+//
+// Spec G9, C35.
 func TestSeedsOfJoinedRequests(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &rowSeed{Case: c, rows: seedRows{}, txns: map[string]*seedTxn{}}

@@ -22,6 +22,8 @@ import (
 
 // A driver with a small cache reads, rewrites and deletes objects whose replicas may be missing or damaged, while
 // its stores fail. No wrong byte is passed on, each definite answer is true, and what can be done is done.
+//
+// Spec C8.
 func TestSeedsOfObjects(t *testing.T) {
 	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {

@@ -143,8 +143,9 @@ func TestEveryTurnIsThere(t *testing.T) {
 // The journal stays below its size, and what is left can be read on its own: every segment
 // with turns of a machine has the machine's state.
 //
-// Spec I13: With `--journal`, a journal of what production's machines were told and asked for: bounded,
-// rotating, checksummed, never in the way, and without bytes of records
+// Spec I13: With `--journal`, a journal of what the machines of stars, duties and clients' requests
+// were told and asked for (not backups, restores or checks of reported damage): bounded, rotating,
+// checksummed, never in the way, and without bytes of data records
 func TestRotation(t *testing.T) {
 	dir := t.TempDir()
 	c := Config{Dir: dir, MaxBytes: 1 << 20, SegmentBytes: 64 << 10}

@@ -27,6 +27,8 @@ func noticed(t *testing.T, name string, event func(), clients ...client) {
 		})
 		page, _ := c.Scan(before[i], "", "", 1)
 		equal(t, "a read after "+name, page.Outcome, core.Unknown)
+		got, _ := c.Get(before[i], []string{"unchecked"})
+		equal(t, "a get after "+name, got[0].Outcome, core.Unknown)
 		await(t, "work goes on after "+name, func() bool {
 			r, _ := c.Get(c.trusting(), []string{"unchecked"})
 			return r[0].Outcome == core.Absent
@@ -34,6 +36,7 @@ func noticed(t *testing.T, name string, event func(), clients ...client) {
 	}
 }
 
+// Spec G10, C5.
 func TestAnotherRunIsNoticed(t *testing.T) {
 	tier.Tools(t)
 	t.Parallel()

@@ -186,7 +186,7 @@ func TestACopyThatTheServerLacksIsTheLast(t *testing.T) {
 	}
 }
 
-// Spec B7: A new cluster refuses a versioned bucket, unless old versions expire or
+// Spec B7: A new cluster refuses a versioned bucket, unless a rule is seen to expire old versions or
 // `--s3-allow-versioning` is given. If a policy hides the versioning, it only warns
 func TestProbeSeesVersionsInTheAnswerToAPut(t *testing.T) {
 	a := newAWS(t)
@@ -199,9 +199,9 @@ func TestProbeSeesVersionsInTheAnswerToAPut(t *testing.T) {
 	}
 }
 
-// Spec B8: A bucket is refused whose lifecycle rules expire live objects, or on S3 archive them, unless
-// `--s3-allow-unsafe-lifecycle` is given. Unreadable rules cause only a warning, and Azure's are never
-// read
+// Spec B8: A bucket is refused whose lifecycle rules expire live objects, or on S3 archive them,
+// unless `--s3-allow-unsafe-lifecycle` is given. Unreadable rules are only logged, and Azure's are
+// never read
 func TestProbeReadsLifecycleRules(t *testing.T) {
 	tier.Long(t)
 	a := newAWS(t)

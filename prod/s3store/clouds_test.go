@@ -44,6 +44,7 @@ func cloudError(w http.ResponseWriter, status int, code, message string) {
 	}
 }
 
+// Spec G10, C5, C41.
 func TestOutcomesOfClouds(t *testing.T) {
 	create, read, list := core.Create(obj, nil, soon()), core.ReadRange(obj, 0, 1), core.List(obj.Store, "", "", 1)
 	for _, c := range []struct {
@@ -100,6 +101,7 @@ func TestOutcomesOfClouds(t *testing.T) {
 	}
 }
 
+// Spec G3.
 func TestGoogleGetsNoWholeRequestThatIsLateOrShort(t *testing.T) {
 	var skew atomic.Int64
 	var whole atomic.Int32
@@ -125,7 +127,7 @@ func TestGoogleGetsNoWholeRequestThatIsLateOrShort(t *testing.T) {
 	}
 }
 
-// Spec A2.
+// Spec A2, G3.
 func TestAzureSignsOneBlobUntilNotAfter(t *testing.T) {
 	until := soon()
 	s := cloudStore(t, "az", s3store.Config{}, func(_ http.ResponseWriter, r *http.Request) {

@@ -58,9 +58,10 @@ func put(t *testing.T, s *s3store.Store, key, val string) {
 // Stores that the probe must refuse, and what it must name (G12, C40).
 //
 // Spec G12: A store that does not honour conditions on a PUT is refused at the start, naming what is
-// missing. If only its multipart uploads fail the probe, Nova does without them
-// Spec C40: A server that ignores If-None-Match; one that answers 501: refused at the start,
-// naming what is missing.
+// missing. If only its multipart uploads fail the probe at the start, Nova does without them, up to an
+// output cap of 1 GiB
+// Spec C40: A server that ignores If-None-Match on a PUT; one that answers 501: refused at the start,
+// naming what is missing. One that does not answer then counts as down until it passes.
 func TestProbeRefuses(t *testing.T) {
 	tier.Long(t)
 	isComplete := func(r *http.Request) bool { return r.Method == http.MethodPost && r.URL.Query().Has("uploadId") }

@@ -56,6 +56,19 @@ func testCreatesThatShareABasinFollowItsChanges(t *testing.T) {
 			t.Errorf("%s has %+v, want the age %d: %v", name, c.RetentionPolicy, age, err)
 		}
 	}
+	ensured, cleared := front.Address{Basin: basinName, Stream: "own"}, front.Address{Basin: basinName, Stream: "1/0"}
+	_, _, err := other.EnsureStream(t.Context(), ensured, s2.StreamConfig{})
+	must(t, err)
+	_, err = other.ChangeStream(t.Context(), cleared, func(c s2.StreamConfig) (s2.StreamConfig, error) {
+		c.RetentionPolicy = nil
+		return c, nil
+	})
+	must(t, err)
+	for _, at := range []front.Address{ensured, cleared} {
+		if c, err := other.StreamConfig(t.Context(), at); err != nil || c.RetentionPolicy.AgeSecs != 1020 {
+			t.Errorf("%s has %+v, want the basin's age: %v", at.Stream, c.RetentionPolicy, err)
+		}
+	}
 	if err := other.DeleteBasin(t.Context(), basinName); err != nil {
 		t.Fatal(err)
 	}

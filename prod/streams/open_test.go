@@ -1,14 +1,17 @@
 package streams
 
 import (
+	"net/http"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"nova/prod/front"
 	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
 
+// Spec RT5, RT6, C44.
 func TestAReadOfRecentRecordsNeedsOnlyTheTail(t *testing.T) {
 	synctest.Test(t, testAReadOfRecentRecordsNeedsOnlyTheTail)
 }
@@ -47,5 +50,23 @@ func testAReadOfRecentRecordsNeedsOnlyTheTail(t *testing.T) {
 
 	if star.MayHaveExpired(id, 86_400_000) || !star.MayHaveExpired(id, f.cluster.Dials.Skew) {
 		t.Error("only a record within the clock skew of its expiry may have been trimmed by an auditor")
+	}
+
+	_, _, err = b.EnsureStream(t.Context(), atX, s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: uint64(f.cluster.Dials.Skew / 1000)}})
+	must(t, err)
+	for range 10 {
+		if _, readsRows := read(); !readsRows {
+			t.Fatal("a read skips the watermark, which retention may have raised")
+		}
+		time.Sleep(time.Second)
+	}
+
+	_, _, err = b.EnsureStream(t.Context(), atX, s2.StreamConfig{})
+	must(t, err)
+	awaitShortcut()
+	must(t, b.DeleteStream(t.Context(), atX, ""))
+	f.create(b, "x", s2.StreamConfig{})
+	if w := f.serveHTTP(a, "GET", "/x/records?seq_num=1", ""); w.Code != http.StatusRequestedRangeNotSatisfiable {
+		t.Errorf("a read of the empty successor: %d %s", w.Code, w.Body)
 	}
 }

@@ -112,6 +112,8 @@ func TestRetiringTheOnlyBucketOfAChain(t *testing.T) {
 }
 
 // The home is lost when the slots of a stream's first records are gone, and those of the others stand.
+//
+// Spec L14.
 func TestALostHomeKeepsWhatSlotsHave(t *testing.T) {
 	tier.Computing(t)
 	for name, restore := range map[string]bool{"retire": false, "restore": true} {

@@ -212,8 +212,8 @@ func TestCountingDoesNotWaitForEtcd(t *testing.T) {
 // Two clients are connected when a star is told to end: one has sent nothing yet, the other
 // is silent half-way through an append.
 //
-// Spec H1: Clients that send nothing delay a star's orderly end by less than three seconds, and readers
-// that take nothing by less than five. Whoever appends is told which records are in
+// Spec H1: Idle connections and silent appends delay a star's orderly end by less than three seconds,
+// and readers that take nothing by less than five. Whoever appends lines is told how many are in
 func TestSilentClientsDoNotHoldUpTheEnd(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {

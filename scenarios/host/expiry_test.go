@@ -63,6 +63,7 @@ func TestStreamsDieTogether(t *testing.T) {
 	})
 }
 
+// Spec RT10.
 func TestAnAppendWakesRetention(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {

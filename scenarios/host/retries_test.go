@@ -36,8 +36,8 @@ func (c *counted) RoundTrip(r *http.Request) (*http.Response, error) {
 // Connections break all the time, stars are killed, frozen and cut off. Each stream has one client
 // that appends.
 //
-// Spec W8: An append that expects its sequence number is sent again after a lost answer, and its
-// records are in once: none is lost, and none is doubled
+// Spec W8: Nova's Go client sends an append that expects its sequence number again after a lost
+// answer, and its records are in once: none is lost, and none is doubled
 func TestAnAppendIsSentAgain(t *testing.T) {
 	tier.Computing(t)
 	again, found := int64(0), int64(0)

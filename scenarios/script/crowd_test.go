@@ -15,8 +15,8 @@ import (
 // request takes its time: at most 1.1 deletes a key, and no harm. (In lockstep it can
 // be three: scenarios/golden/c30-three-auditors-on-one-shard.txt.)
 //
-// Spec C30: Three auditors believe that they own one shard: no harm even in lockstep, and at most 1.1
-// deletes a key if their clocks are seconds apart.
+// Spec C30: Three auditors believe that they own one shard of reap-checks: no harm even in lockstep.
+// Without a backlog, and with clocks seconds apart, they average at most 1.1 deletes a key.
 func TestThreeAuditorsOnOneShard(t *testing.T) {
 	const objects, auditors, runs = 40, 3, 20
 	base := confirmed(t, objects)

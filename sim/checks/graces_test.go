@@ -16,8 +16,9 @@ const reaped = "data/b/0000000000000007/0000000000000001/0000000000000000@1.5"
 // TestGraces: who arms or confirms a reap-check dates it one read grace from when it
 // asked, by its own clock; one that only moves keeps what it was armed for.
 //
-// Spec L11: A reap-check is dated one read grace from the clock of who arms it; a confirmed one
-// never moves earlier; a reader that keeps a footer from its plan's end on is inside its contract
+// Spec L11: A reap-check is dated at least one read grace from the clock of who arms it; a confirmed
+// one moves earlier only by losing its confirmation; a reader that keeps a footer from its plan's end
+// on is inside its contract
 func TestGraces(t *testing.T) {
 	d := sim.DrawDials(sim.ReplayTape(nil))
 	sent := sim.Epoch + 7

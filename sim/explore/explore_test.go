@@ -40,8 +40,9 @@ func searchOnce(w *SmallWorld) *Result {
 // before. A change of a machine that changes none of its orders changes no count. The largest
 // worlds are left to make soak.
 //
-// Spec I4: Small worlds are searched in every order of effects, cuts, lost and late requests and
-// time; the count of states is asserted; every duty and every row of the crash table is in one
+// Spec I4: Small worlds are searched in every order of effects, cuts, lost and late requests and time,
+// within each world's budget of faults; the count of states is asserted; every duty and every row of
+// the crash table is in one
 func TestWorlds(t *testing.T) {
 	tier.Computing(t)
 	found := map[string]int{}

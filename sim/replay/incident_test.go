@@ -11,7 +11,7 @@ import (
 )
 
 // Spec I14: An incident is stepped through again: the first divergence is named, and the simulator
-// goes on from any turn
+// goes on from any turn at which a machine is at work
 func TestReplayDoesTheSame(t *testing.T) {
 	s := recordStarAndAuditor(t)
 	r := mustReplay(t, s.dir(), Options{})

@@ -56,8 +56,8 @@ func check(s *sim.Sim, v string) {
 
 // The breach needs one lost write and one promise: everything else goes.
 //
-// Spec I9: A failure shrinks to a story of at most 12 events that matter; the shrunk files run in
-// every test
+// Spec I9: A failure shrinks, for three chosen mutants to at most 12 events, and its story tells at
+// most 12; the shrunk files run in every test
 func TestShrink(t *testing.T) {
 	tier.Long(t)
 	scene := func(s *sim.Sim) { s.StartProcess(actor{}) }

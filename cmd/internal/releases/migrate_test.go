@@ -154,6 +154,7 @@ func (f *fixture) checkRefused() {
 	}
 }
 
+// Spec L14.
 func TestALossNeedsTheOperator(t *testing.T) {
 	tier.Long(t)
 	f := openFixture(t, release0)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -83,5 +84,13 @@ func TestNoPageOfAnotherSiteReachesAServer(t *testing.T) {
 	}
 	if err := cl.Stream(client.DefaultBasin, "x").Create(t.Context(), s2.StreamConfig{}); err != nil {
 		t.Errorf("nova stream: %v", err)
+	}
+	for site, want := range map[string]int{"cross-site": 403, "same-origin": 404} {
+		r, answer := httptest.NewRequest(http.MethodDelete, "/v1/streams/x", nil), httptest.NewRecorder()
+		r.Header.Set("Sec-Fetch-Site", site)
+		guard(http.NotFoundHandler(), ":7070", &net.TCPAddr{IP: net.IPv4zero}).ServeHTTP(answer, r)
+		if answer.Code != want {
+			t.Errorf("%s, not on loopback: %d", site, answer.Code)
+		}
 	}
 }

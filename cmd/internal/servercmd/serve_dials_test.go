@@ -10,7 +10,7 @@ import (
 
 // core.TestSpecDialsKeepTheirContracts has the numbers of the specification.
 //
-// Spec OR4, RC11, SR16, SR28, TD16, R9, R10, R11, R41, R42, SR15.
+// Spec OR4, RC11, SR16, SR28, TD16, R9, R10, R11, R41, R42, SR15, ST8, ST19, RC3, TC3.
 func TestServeDepartsOnlyFromTheListedDials(t *testing.T) {
 	t.Setenv("AWS_ENDPOINT_URL", "")
 	t.Setenv("AWS_ENDPOINT_URL_S3", "")

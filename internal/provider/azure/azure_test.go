@@ -97,7 +97,7 @@ func withKey(t *testing.T) provider.Cloud {
 	return c
 }
 
-// Spec B8.
+// Spec B8, B7.
 func TestSettings(t *testing.T) {
 	for header, want := range map[[2]string]string{
 		{"X-Ms-Is-Hns-Enabled", "false"}:        "",

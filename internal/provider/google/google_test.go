@@ -81,7 +81,7 @@ func TestAKeyOfASovereignCloudSignsItsOwnToken(t *testing.T) {
 	}
 }
 
-// Spec B8.
+// Spec B8, B7.
 func TestSettings(t *testing.T) {
 	rule := func(condition string) string {
 		return `"lifecycle": {"rule": [{"action": {"type": "Delete"}, "condition": {` + condition + `}}]}`

@@ -210,8 +210,7 @@ func (m *uploader) Step(t core.Turn) bool {
 // A machine that is dropped in the middle of an upload leaves the upload to its watcher,
 // and Run returns at once.
 //
-// Spec C23: The context of a running upload is cancelled at shutdown. The abort does not use the
-// cancelled context, or the intent remains.
+// Spec C23: An upload is cut off at shutdown. Its intent remains, and the orphan duty aborts it.
 func TestShutdownInTheMiddleOfAnUpload(t *testing.T) {
 	tier.Processes(t)
 	r := newReal(t)

@@ -19,6 +19,8 @@ import (
 
 // Repairs run beside damage, trims and duties, and fail or are interrupted anywhere. None makes a readable record
 // unreadable, gives up one that has a copy, or leaves an object without a watcher.
+//
+// Spec F4, L14.
 func TestSeedsOfRepairs(t *testing.T) {
 	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {

@@ -27,6 +27,8 @@ import (
 
 // A case draws a kind of store and its quirks, and then one operation after another. Each gets the reply of a map.
 // After a fault it may get Unknown instead, unless it can be repeated and only one request was hit.
+//
+// Spec R15, SR21.
 func TestSeedsOfAdapters(t *testing.T) {
 	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", "")
 	t.Setenv("AZURE_STORAGE_ACCOUNT", "account")
