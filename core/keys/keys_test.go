@@ -34,7 +34,7 @@ func drawMs(t *rapid.T) core.Ms {
 // retry that begins at the same record and replaces the same objects gets the same one
 // Spec RC1: `due/reap/{shard}/{graceEndMs}~{objectKey}` carries class, footer window and the
 // confirmed flag
-// Spec SR3.
+// Spec SR3, TD2.
 func TestGoldenKeys(t *testing.T) {
 	d := Settled{Bucket: "b", Stream: 9, Epoch: 3, First: 7, Revision: 2}
 	o := d.WithIncarnation(Incarnation{1, 77}).Key()

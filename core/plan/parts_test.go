@@ -191,7 +191,7 @@ func TestAssembleBorrows(t *testing.T) {
 // Spec R10: In a multipart upload the store itself copies what is left of a run after filling up the
 // part before, if that has 5 MiB or more. The auditor reads it back
 // Spec R11: The auditor downloads and uploads runs of chunks under 5 MiB; a settle rewrite downloads a
-// slot's chunks under 256 KiB through its cache
+// slot's last chunks through its cache, as far as they are under 256 KiB
 func TestAssembleRuns(t *testing.T) {
 	d := core.SpecDials()
 	body := []Stretch{rng("other", 0, 3, false)}

@@ -27,6 +27,7 @@ const (
 )
 
 // Spec I7: A canary fails between 5 and 40 of 50 seeds, so that a silent pipeline shows
+// Spec I8.
 func TestCanary(t *testing.T) {
 	tier.Mutants(t)
 	root, err := faults.ModuleRoot(".")

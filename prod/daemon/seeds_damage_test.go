@@ -21,6 +21,8 @@ import (
 )
 
 // Objects are lost, damaged and misplaced. Operators find out which records suffer, repair them, or accept their loss.
+//
+// Spec L14.
 func TestSeedsOfDamage(t *testing.T) {
 	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {

@@ -20,6 +20,8 @@ import (
 )
 
 // A cluster's creation is interrupted. Then it is opened, extended and restored with right and wrong configurations.
+//
+// Spec B2.
 func TestSeedsOfConfigurations(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newClusterSeed(c, "a/x", "ab/x")
@@ -208,6 +210,10 @@ func (s *clusterSeed) repairIdentity() {
 	want, o := s.object(identity), IdentityOptions{Bucket: "a", FromBackup: s.oneIn(2, "from a backup")}
 	s.setObject(identity, oneOf(s, "identity", "", "?"))
 	s.must(s.refusal(errorOf(Init(s.Context(), s.config, InitOptions{})), "repair-identity"))
+	if c, err := Open(s.Context(), s.config); err == nil { // Its other buckets may suffice.
+		c.Close()
+	}
+	s.expect(s.object(identity) != want, "a start has replaced the identity")
 	s.change(12, func(ctx context.Context) error {
 		_, _, err := RepairIdentity(ctx, s.config, o)
 		s.expect(err != nil || s.object(identity) == want, "the identity is repaired as %q", s.object(identity))

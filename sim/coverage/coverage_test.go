@@ -146,8 +146,8 @@ func TestExcusesNameTests(t *testing.T) {
 
 // Many runs together fail if something without an excuse was not reached, and say what.
 //
-// Spec I3: Runs end with what they reached. From 100 runs on, or with `--cover`, they fail where a law
-// was never evaluated, a fault never struck or a duty never worked; what they need not reach is listed
+// Spec I3: Runs end with what they reached. From 100 runs with the default options on, or with `--cover`,
+// they fail where a law was never evaluated, a fault never struck or a duty never worked; what they need not reach is listed
 // with reasons
 func TestCoverageFails(t *testing.T) {
 	plan := faults.Plan{}

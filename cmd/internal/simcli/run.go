@@ -175,9 +175,7 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 		return errors.New("interrupted")
 	}
 	if cfg.Cover {
-		if own := cfg.Plan == nil && cfg.Effects == 0 && cfg.At == (faults.Aim{}); own || o.cover {
-			result.gaps = reached.Gaps(o.cover)
-		}
+		result.gaps = o.gaps(&cfg, &result)
 		if _, err := io.WriteString(out, o.summary(&cfg, &result)); err != nil {
 			return err
 		}
@@ -186,6 +184,14 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 		return cli.Exit(1)
 	}
 	return nil
+}
+
+// gaps returns what the runs must reach, and have not. Runs that an option restricts are judged only with --cover.
+func (o *simRun) gaps(cfg *sim.Config, r *rangeResult) []string {
+	if restricted := cfg.Plan != nil || cfg.Effects != 0 || cfg.At != (faults.Aim{}); restricted && !o.cover {
+		return nil
+	}
+	return r.reached.Gaps(o.cover)
 }
 
 // printCounters prints the line of sums that programs read, and with --counters all counters.

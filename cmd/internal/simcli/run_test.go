@@ -56,6 +56,18 @@ func TestARunThatCoversTooLittleFails(t *testing.T) {
 	}
 }
 
+// Spec I3.
+func TestAHundredRunsAreJudgedWithoutCover(t *testing.T) {
+	var o simRun
+	var r rangeResult
+	r.reached.Sum.Runs = 99
+	few := o.gaps(&sim.Config{}, &r)
+	r.reached.Sum.Runs = 100
+	if many, short := o.gaps(&sim.Config{}, &r), o.gaps(&sim.Config{Effects: 1}, &r); len(few) > 0 || len(many) == 0 || len(short) > 0 {
+		t.Errorf("99 empty runs lack %q, 100 lack %q, and 100 with --effects lack %q", few, many, short)
+	}
+}
+
 func TestWritingAFilePrintsNoLog(t *testing.T) {
 	tier.Long(t)
 	for _, flag := range []string{"--html", "--picture"} {
