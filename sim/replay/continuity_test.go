@@ -25,8 +25,8 @@ func (s *recorder) turns(seq int) (from, to uint64) {
 // The replay names a missing segment and its turns. The journal then does not count as whole.
 //
 // Spec I22: A part of a journal that is missing or cut short is named with its turns; nothing compared
-// is no success; a flag that does not apply is refused; the command that repeats a continued replay
-// has its flags
+// is no success; a flag that does not apply is refused, except `--no-backups` and `--no-guard`; the
+// command that repeats a continued replay has its flags
 func TestMissingSegment(t *testing.T) {
 	s := recordStarAndAuditor(t)
 	from, to := s.turns(2)

@@ -46,10 +46,6 @@ func TestFlagsThatDoNotApply(t *testing.T) {
 		code int
 		says string
 	}{
-		{"replay " + file + " --no-guard", 2, "--no-guard does not go with a record: "},
-		{"shrink " + file + " --no-backups", 2, "--no-backups does not go with a record: "},
-		{"replay " + on + " --no-guard", 2, "--no-guard does not go with a journal: "},
-		{"replay " + on + " --from 3 --no-backups", 2, "--no-backups does not go with --from: "},
 		{"replay " + on + " --html " + page, 2, "--html does not go with a journal: a page shows"},
 		{"replay " + on + " --log", 2, "--log does not go with a journal: "},
 		{"replay " + on + " --seed 3", 2, "--seed does not go with a journal: "},

@@ -40,10 +40,9 @@ func (r *recordingFlags) register(f *pflag.FlagSet) {
 // Which flags would be ignored, and why.
 var (
 	ofJournals = ignoredFlags{}.because("it is of a journal of production", "process", "to", "from", "seed", "whole", "clients", "key", "record")
-	ofSeeds    = ignoredFlags{}.because("the record says itself what its run was given", "plan", "at", "effects", "instant", "restores", "no-backups", "no-guard")
+	ofSeeds    = ignoredFlags{}.because("the record says itself what its run was given", "plan", "at", "effects", "instant", "restores")
 	ofReplay   = ignoredFlags{}.
 			because("it says what happens from a turn on, and --from is not given", "seed", "plan", "at", "effects", "instant", "restores", "whole", "clients").
-			because("it applies only to the run of a seed", "no-backups", "no-guard").
 			because("events are the simulator's, which goes on with --from; a divergence is printed whole", "log").
 			because("a page shows a run of the simulator: a seed, or a record", "html", "picture")
 	ofKey    = ignoredFlags{}.because("the turns are only listed", "process", "from", "record")
@@ -52,7 +51,6 @@ var (
 			because("every machine is replayed up to that turn", "to", "process").
 			because("the simulator does not know in which duty a machine of a journal comes by a place", "at").
 			because("a journal does not hold the backups", "restores").
-			because("it applies only to the run of a seed", "no-backups", "no-guard").
 			because("it always ends where its faults would stop", "instant").
 			because("a page shows a run of the simulator: a seed, or a record", "html", "picture")
 )
