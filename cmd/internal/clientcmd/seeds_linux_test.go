@@ -3,7 +3,9 @@ package clientcmd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -165,11 +167,35 @@ func (s *outputSeed) toCommand(r *outputRun) {
 	ending := steptest.Pick(s.Case, "it ends by", "exit 0", "exit 3", "exit 0", "kill -9 $$")
 	r.mayFail = ending != "exit 0" || r.signalAfter < time.Second
 	s.must(os.WriteFile(s.output, nil, 0o600))
-	s.await(r, s.server.start(r.ctx, nil, append(r.flags, "--exec", fmt.Sprintf("cat >>'%s'; %s", s.output, ending))...))
-	r.lines = s.written()
+	script := fmt.Sprintf("cat >>'%s'; %s", s.output, ending)
+	run := func(before string) {
+		s.await(r, s.server.start(r.ctx, nil, append(r.flags, "--exec", before+script)...))
+		r.lines = s.written()
+	}
+	if s.Below("it has a child", 2) == 0 {
+		run("")
+	} else if lives := s.childOutlives(run); lives != (r.lines != "" && !r.mayFail) {
+		s.Fatalf("a command's children must be ended if, and only if, its batch comes again: after %q a child lives: %t", ending, lives)
+	}
 	if r.mayFail {
 		r.refused = strings.Count(r.lines, "\n")
 	}
+}
+
+// childOutlives gives run a script that starts a child, which ignores SIGTERM. Afterwards it asks the child to
+// answer. One that was sent SIGKILL cannot, however slowly it dies.
+func (s *outputSeed) childOutlives(run func(script string)) bool {
+	question, ask, err := openPipe("pipe")
+	s.must(err)
+	answer, reply, err := openPipe("pipe")
+	s.must(err)
+	defer func() { _, _, _, _ = question.Close(), ask.Close(), answer.Close(), reply.Close() }() // Two are usually closed.
+	run(fmt.Sprintf("exec 3</proc/%[1]d/fd/%[2]d 4>/proc/%[1]d/fd/%[3]d; trap '' TERM; (read -r line <&3; echo >&4) >/dev/null 2>&1 & ",
+		os.Getpid(), question.Fd(), reply.Fd()))
+	s.must(errors.Join(ask.Close(), reply.Close()))
+	said, err := io.ReadAll(answer)
+	s.must(err)
+	return len(said) > 0
 }
 
 // toPipe has a reader that reads nothing ahead, and may leave or stall. All records fit into the pipe, since a
