@@ -250,3 +250,32 @@ func (s *basinSeed) checkAtRest() {
 		}
 	})
 }
+
+// Marks of drawn lengths overlap. A read clears them only if it was sent after the last, and the longest has run out.
+func TestSeedsOfABasinsMarks(t *testing.T) {
+	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
+		var marks basinMarks
+		var keptUntil time.Time
+		var countAtRead uint64
+		var isMarked, readIsStale bool
+		c.Step("mark", 1, func() {
+			lasts := steptest.Pick(c, "for", 0, time.Second, time.Minute)
+			marks.markFor(basinName, lasts)
+			isMarked, readIsStale = true, true
+			if end := time.Now().Add(lasts); end.After(keptUntil) {
+				keptUntil = end
+			}
+		})
+		c.Step("send a read", 2, func() { countAtRead, readIsStale = marks.count.Load(), false })
+		c.Step("it finds the basin alive", 2, func() {
+			marks.note(&basin{name: basinName}, countAtRead)
+			isMarked = isMarked && (readIsStale || time.Now().Before(keptUntil))
+		})
+		c.Pauses(1, time.Second, 59*time.Second)
+		c.Run(func() {
+			if _, got := marks.due(basinName); got != isMarked {
+				c.Fatalf("a mark must last until a later read, and for its whole time: it is there: %t", got)
+			}
+		})
+	}))
+}

@@ -68,3 +68,33 @@ func TestAnEstimateFollowsTheFloor(t *testing.T) {
 		}
 	})
 }
+
+// Under any mix of obstacles, an estimate names just those that apply, and promises no time before their end.
+func TestAnEstimateRespectsEveryObstacle(t *testing.T) {
+	const minute, now = 60_000, 1000 * 86_400_000
+	rapid.Check(t, func(t *rapid.T) {
+		near := func(label string) core.Ms {
+			return now + rapid.SampledFrom([]core.Ms{-600, -41, -40, 0, 1, 30, 600}).Draw(t, label)*minute
+		}
+		free := Outlook{Now: now, Window: 10 * minute, BackupEvery: 5 * minute}
+		o, due := free, near("due")
+		o.HeldUntil, o.PausedUntil, o.NewestBackup = near("held"), near("paused"), min(near("backup"), now)
+		o.Stalls = rapid.SampledFrom([][]string{nil, {"a stall"}}).Draw(t, "stalls")
+		gone, begun := o.Gone(due, 0), o.Begun()
+		isHeld, isPaused, isLate, stalls := o.HeldUntil > due, o.PausedUntil > max(due, now), o.NewestBackup < now-40*minute, o.Stalls != nil
+		for words, applies := range map[string]bool{"hold of": isHeld, "paused": isPaused, "backup now": isLate, "a stall": stalls, "or longer": isLate || stalls} {
+			if said := gone.Until() + strings.Join(gone.Delays, ";"); strings.Contains(said, words) != applies {
+				t.Fatalf("%q must have %q: %t", said, words, applies)
+			}
+		}
+		if least := max(free.Gone(due, 0).At, now, o.HeldUntil, o.PausedUntil); gone.At < least || gone.At > least+o.BackupEvery {
+			t.Fatalf("the estimate is %d ms after the last obstacle", gone.At-least)
+		}
+		if slots := o.Slots(due); slots.At < max(max(due, now)+o.Window, o.HeldUntil, o.PausedUntil)+o.Window {
+			t.Fatalf("slots must wait for a further window: %+v", slots)
+		}
+		if !begun.Begun || begun.At != max(now, o.PausedUntil) || begun.Stalled != stalls {
+			t.Fatalf("only a pause or a stall may delay a deletion that has begun: %+v", begun)
+		}
+	})
+}
