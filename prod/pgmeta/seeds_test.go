@@ -26,7 +26,8 @@ func TestSeedsOfLogins(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c, coverage)
 		d := s.server.Database
-		watch := steptest.NewWatch(c, d, "pool.idle", "pool.aside", "pool.refusals", "run.seen", "queue.filled", "txn", "Database.blocker")
+		watch := steptest.NewWatch(c, d, "pool.idle", "pool.aside", "pool.refusals", "run.seen", "queue.filled", "txn", "Database.blocker",
+			"Database.life", "pool.life") // Each idle connection has a callback there.
 		watch.CheckWaiters(s.wake)
 		c.Step("call", 10, s.call)
 		c.Pauses(6, time.Millisecond, 20*time.Millisecond, time.Second, 3*time.Second, 10*time.Second, 50*time.Second)

@@ -2,6 +2,7 @@ package steptest
 
 import (
 	"container/list"
+	"context"
 	"fmt"
 	"maps"
 	"reflect"
@@ -44,6 +45,8 @@ type stateReader struct {
 	seen   map[pointer]bool
 	state  state
 	conds  []*sync.Cond
+
+	dependents map[string]int // of each context, by its path
 }
 
 type pointer struct {
@@ -73,6 +76,9 @@ func (r *stateReader) read(path string, v reflect.Value) {
 	case reflect.Func, reflect.UnsafePointer:
 	case reflect.Interface:
 		r.note(path, v.Type() == reflect.TypeFor[error]() && !v.IsNil(), "an error")
+		if v.Type() == reflect.TypeFor[context.Context]() {
+			r.dependents[path] = countDependents(v)
+		}
 	case reflect.Chan:
 		r.noteLength(path, v.Len())
 	case reflect.Pointer:
@@ -155,4 +161,20 @@ func (r *stateReader) readStruct(path string, v reflect.Value) {
 			r.read(path+"."+field.Name, value)
 		}
 	}
+}
+
+// countDependents counts the contexts and callbacks that a context keeps until it ends.
+func countDependents(ctx reflect.Value) (n int) {
+	v := reflect.Indirect(ctx.Elem())
+	if v.Kind() != reflect.Struct || v.Type().PkgPath() != "context" {
+		return 0
+	}
+	if children := v.FieldByName("children"); children.IsValid() {
+		for child := range children.Seq() {
+			n += 1 + countDependents(child)
+		}
+	} else if parent := v.FieldByName("Context"); parent.IsValid() {
+		return countDependents(parent)
+	}
+	return n
 }

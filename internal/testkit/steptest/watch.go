@@ -19,7 +19,7 @@ type Watch[T any] struct {
 	c         *Case
 	component *T
 	except    map[string]bool
-	whenNew   state
+	whenNew   *stateReader
 }
 
 // NewWatch notes the state of a new component, whose goroutines must all wait. The exceptions name its statistics and
@@ -29,16 +29,26 @@ func NewWatch[T any](c *Case, component *T, except ...string) *Watch[T] {
 	for _, name := range slices.Concat(except, sharedStatistics) {
 		w.except[name] = true
 	}
-	w.whenNew = w.read(component).state
+	w.whenNew = w.read(component)
 	return w
 }
 
 func (w *Watch[T]) read(component *T) *stateReader {
-	r := &stateReader{except: w.except, seen: map[pointer]bool{}, state: state{}}
+	r := &stateReader{except: w.except, seen: map[pointer]bool{}, state: state{}, dependents: map[string]int{}}
 	if !raceDetector {
 		r.follow(reflect.TypeFor[T]().Name(), reflect.ValueOf(component))
 	}
 	return r
+}
+
+// changes describes how a component differs from a new one. A context may have fewer dependents, since it may have ended.
+func (w *Watch[T]) changes(component *T) string {
+	now := w.read(component)
+	for path, n := range now.dependents {
+		more := n - w.whenNew.dependents[path]
+		now.note(path, more > 0, fmt.Sprintf("left with %d more callbacks or child contexts", more))
+	}
+	return now.state.differences(w.whenNew.state)
 }
 
 // CheckAsNew requires that a component without faults and clients equals the watched one when that was new.
@@ -48,7 +58,7 @@ func (w *Watch[T]) CheckAsNew(component *T) {
 	var differences string
 	for range 8 {
 		synctest.Wait()
-		if differences = w.read(component).state.differences(w.whenNew); differences == "" {
+		if differences = w.changes(component); differences == "" {
 			return
 		}
 		time.Sleep(127 * time.Millisecond)

@@ -2,6 +2,7 @@ package steptest
 
 import (
 	"container/list"
+	"context"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -23,6 +24,7 @@ type component struct {
 	failure  error
 	until    time.Time
 	free     int
+	life     context.Context
 }
 
 func TestAWatchSeesEveryKindOfState(t *testing.T) {
@@ -40,12 +42,13 @@ func TestAWatchSeesEveryKindOfState(t *testing.T) {
 		"component.failure":          func(c *component) { c.failure = ErrFault },
 		"component.until":            func(c *component) { c.until = time.Now().Add(time.Hour) },
 		"component.free":             func(c *component) { c.free = 0 },
+		"component.life":             func(c *component) { context.AfterFunc(c.life, func() {}) },
 	} {
-		c := &component{places: make(chan struct{}, 1), free: 1}
+		c := &component{places: make(chan struct{}, 1), free: 1, life: context.WithValue(t.Context(), account{}, 1)}
 		c.self = c
 		w := NewWatch(nil, c, "account.total", "len(component.accounts)")
 		change(c)
-		differences := w.read(c).state.differences(w.whenNew)
+		differences := w.changes(c)
 		if path, _, _ := strings.Cut(differences, " "); path != want {
 			t.Errorf("the differences are %q, want %q", differences, want)
 		}
