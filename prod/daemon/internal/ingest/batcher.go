@@ -68,7 +68,7 @@ type Batcher struct {
 	smallAt  time.Time     // when a small line last got a batch
 	requests int           // sessions whose first batch is not answered
 	last     *flight       // the slot that was launched last
-	room     chan struct{} // closed and replaced when a slot has come back
+	room     chan struct{} // closed and replaced when a slot has left or come back
 	timer    *time.Timer
 }
 
@@ -166,6 +166,8 @@ func (b *Batcher) launch() {
 // launchOne sends one slot; see fillSlot. b.mu is held.
 func (b *Batcher) launchOne(limit int64) {
 	chunks := b.fillSlot(limit)
+	close(b.room)
+	b.room = make(chan struct{})
 	b.pace.launch(&b.limits, len(chunks))
 	before, f := b.last, &flight{given: make(chan struct{}), landed: make(chan struct{}), since: chunks[0].batches[0].since, kept: limit == 0}
 	b.last, b.flights = f, append(b.flights, f)
