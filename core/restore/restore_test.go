@@ -93,6 +93,26 @@ func TestARestoreWaitsForAStoreThatIsNotNamedAsLost(t *testing.T) {
 	}
 }
 
+func TestAnOpenChainWithoutAStoreIsCut(t *testing.T) {
+	for _, order := range []Order{{Lost: []core.Store{"b"}}, {Retired: []core.Store{"b"}}} {
+		c := newCluster(t)
+		id := c.create("s")
+		c.fill(id, 3)
+		var mint serve.Mint
+		c.must(true, func(t core.Turn, e *core.Env) core.Verdict {
+			return mint.Step(t, e, "other", core.Express, core.Version{Key: keys.Star("other")}, []core.Store{"b"})
+		})
+		c.Meta = world.Meta{}
+		if report, v := c.restore(order); v != core.Broken || !strings.Contains(strings.Join(report.Losses, "\n"), `every store of chain "other"`) {
+			t.Fatalf("the restore ends %s with the losses %q, want it to stop and name the chain", v, report.Losses)
+		}
+		order.AcceptLoss = true
+		if report, v := c.restore(order); v != core.Done || report.Chains != 2 || c.end(id) != 3 {
+			t.Errorf("accepted, the restore ends %s with %d of 3 records: %+v", v, c.end(id), report)
+		}
+	}
+}
+
 // Spec L14, TD13.
 func TestALossNeedsAPerson(t *testing.T) {
 	for name, test := range map[string]struct {
