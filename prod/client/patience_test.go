@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -84,5 +85,46 @@ func TestThePatienceEndsTheWaitForAFrozenServer(t *testing.T) {
 		if took := time.Since(began); err == nil || took < 10*time.Minute || took > 11*time.Minute {
 			t.Errorf("after %v: %v", took, err)
 		}
+	})
+}
+
+// seldomReachable passes one request every 30 seconds. Like a proxy that cuts sessions, it ends a read after one record.
+type seldomReachable struct {
+	api  http.Handler
+	last time.Time
+}
+
+func (s *seldomReachable) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodGet {
+		if time.Since(s.last) < 30*time.Second {
+			return nil, errLost
+		}
+		r, s.last = r.Clone(r.Context()), time.Now()
+		r.URL.RawQuery += "&count=1"
+	}
+	answer := httptest.NewRecorder()
+	s.api.ServeHTTP(answer, r)
+	return answer.Result(), nil
+}
+
+func TestAFollowerHasItsWholePatienceForEachOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		over := &seldomReachable{api: front.New(front.Config{Service: memory.New(basin)})}
+		stream := connect(t, "http://a", client.Over(over), client.Patience(40*time.Second)).Stream(basin, "s")
+		if err := stream.Create(t.Context(), s2.StreamConfig{}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := stream.Append(t.Context(), client.Batch{Records: slices.Repeat([]client.Record{client.Text("r")}, 4)}); err != nil {
+			t.Fatal(err)
+		}
+		for r, err := range stream.Read(t.Context(), client.Follow()) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r.SeqNum == 3 {
+				return
+			}
+		}
+		t.Error("the follower has ended")
 	})
 }

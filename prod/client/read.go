@@ -94,15 +94,15 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 			if errors.Is(err, errEnough) || err == nil {
 				return
 			}
+			if r.heard != before {
+				a = attempts{c: s.c}
+			}
 			if errors.Is(err, errAskAgain) {
 				continue
 			}
 			var out *s2.OutOfRange
 			if errors.As(err, &out) && !r.follows() && (r.ask.From != s2.FromSeqNum || r.ask.Start <= out.Tail.SeqNum) {
 				return // There is no such record yet, and nobody waits for one.
-			}
-			if r.heard != before {
-				a = attempts{c: s.c}
 			}
 			if err = a.again(ctx, err); err != nil {
 				yield(nil, fmt.Errorf("read stream %s/%s: %w", s.basin, s.name, err))
