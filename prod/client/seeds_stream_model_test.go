@@ -33,9 +33,13 @@ type oneStream struct {
 	changed    chan struct{}
 
 	fates       []fate // of the next requests and batches
-	met         map[fate]bool
+	met         map[fate]int
 	appended    []uint64 // the numbers of the records that requests have brought
+	singles     int      // acknowledged appends outside sessions
 	onHeartbeat func()
+
+	readRefusal s2.Code // answers all reads until readableAt
+	readableAt  time.Time
 }
 
 type fate string
@@ -51,7 +55,7 @@ const (
 func newOneStream(c *steptest.Case) *oneStream {
 	return &oneStream{
 		Case: c, latency: steptest.Pick(c, "latency", time.Millisecond, 70*time.Millisecond), via: steptest.Pick(c, "via", "", "proxy"),
-		generation: 1, changed: make(chan struct{}), met: map[fate]bool{},
+		generation: 1, changed: make(chan struct{}), met: map[fate]int{},
 	}
 }
 
@@ -67,6 +71,14 @@ func (s *oneStream) drawFates() {
 	s.fates = nil
 	for range steptest.Pick(s.Case, "fates", 0, 1, 2, 4) {
 		s.fates = append(s.fates, steptest.Pick(s.Case, "fate", succeeds, failsBefore, failsAfter, succeeds, isRefused, isSilent))
+	}
+}
+
+// refuseReads begins a failure that a client's retries do not hide: it is either final or long.
+func (s *oneStream) refuseReads() {
+	s.readRefusal, s.readableAt = s2.CodePermissionDenied, time.Now().Add(time.Second)
+	if s.Below("by an outage", 3) == 2 {
+		s.readRefusal, s.readableAt = s2.CodeUnavailable, time.Now().Add(6*time.Second)
 	}
 }
 
@@ -97,7 +109,7 @@ func (s *oneStream) attempt(ctx context.Context, effect func() ([]byte, error)) 
 		if len(s.fates) > 0 {
 			next, s.fates = s.fates[0], s.fates[1:]
 		}
-		if s.met[next] = true; next != isRefused && next != failsBefore {
+		if s.met[next]++; next != isRefused && next != failsBefore {
 			body, err = effect()
 		}
 	})
@@ -132,6 +144,8 @@ func (s *oneStream) RoundTrip(r *http.Request) (*http.Response, error) {
 		case r.Method == http.MethodPost:
 			batch, _ := io.ReadAll(r.Body) // It is in memory.
 			return s.append(batch)
+		case time.Now().Before(s.readableAt):
+			return nil, s2.Errorf(s.readRefusal, "no reads")
 		}
 		ask, err := s2.ParseRead(r.URL.Query())
 		if err == nil {
@@ -147,6 +161,8 @@ func (s *oneStream) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, r.Context().Err()
 	} else if err != nil {
 		status, body = s2.EncodeError(err)
+	} else if r.Method == http.MethodPost && !isSession {
+		s.Locked(func() { s.singles++ })
 	}
 	w.Header().Set("Content-Type", media.ContentType())
 	w.Header().Set("Via", s.via)

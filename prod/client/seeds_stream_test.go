@@ -148,6 +148,7 @@ func TestSeedsOfAWriterAmongRivals(t *testing.T) {
 		c.Step("interfere", 1, func() { s.interfere(steptest.Pick(c, "by", append(slices.Clip(kinds), "another token")...)) })
 		c.Run(func() {
 			s.judgeProgress()
+			s.judgeSessions()
 			select {
 			case <-s.w.Done():
 				s.judgeEnd(s.w.Close())
@@ -175,7 +176,8 @@ type rivalledWriter struct {
 }
 
 func (s *rivalledWriter) begin() {
-	s.added, s.others, s.otherData, s.appended, s.met = 0, nil, 0, nil, map[fate]bool{}
+	s.added, s.others, s.otherData, s.appended, s.met = 0, nil, 0, nil, map[fate]int{}
+	s.singles, s.readableAt = 0, time.Time{}
 	s.w = s.connect().Writer(s.Context(), client.Fence(s.token))
 }
 
@@ -208,6 +210,9 @@ func (s *rivalledWriter) interfere(kind string) {
 		record = client.Text("another's").Record
 		if s.otherData == 0 && len(s.appended) > 0 {
 			s.otherData = s.tail().SeqNum
+			if s.Below("unreadable", 2) == 1 {
+				s.refuseReads()
+			}
 		}
 		if s.otherData > 0 && s.w.Progress().End.SeqNum > s.otherData { // A Writer can beware only of a producer that it has met.
 			record = s.record(len(s.appended)).Record
@@ -226,6 +231,13 @@ func (s *rivalledWriter) judgeProgress() {
 	}
 }
 
+// judgeSessions allows one single append for each stall. Only three stalls suggest a proxy that passes no sessions.
+func (s *rivalledWriter) judgeSessions() {
+	if stalls := s.met[isSilent]; s.via == "" && stalls < 3 && s.singles > stalls {
+		s.Errorf("a Writer must return to sessions: it has sent %d single appends after %d stalls", s.singles, stalls)
+	}
+}
+
 func (s *rivalledWriter) judgeEnd(err error) {
 	s.judgeProgress()
 	for i, n := range s.appended {
@@ -233,8 +245,8 @@ func (s *rivalledWriter) judgeEnd(err error) {
 			s.Errorf("records must be stored once and in order: %q is in place %d", s.records[n].Body, i)
 		}
 	}
-	lostAnswer := s.met[failsBefore] || s.met[failsAfter] || s.met[isSilent]
-	alone := len(s.others) == 0 || (slices.Equal(s.others, []string{"fence"}) && !s.met[isSilent])
+	lostAnswer := s.met[failsBefore]+s.met[failsAfter]+s.met[isSilent] > 0
+	alone := len(s.others) == 0 || (slices.Equal(s.others, []string{"fence"}) && s.met[isSilent] == 0)
 	switch p := s.w.Progress(); {
 	case uint64(len(s.appended)) > p.Records+p.Undecided:
 		s.Errorf("each stored record must be acknowledged or undecided: %+v, but the Writer's are %v (%v)", p, s.appended, err)
