@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"nova/internal/testkit/steptest"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -248,6 +249,7 @@ func (s *seed) read() {
 	if s.rarely("only the head") {
 		r.Method = "HEAD"
 	}
+	r.kind = tenant.Read
 	s.send(r.call, r.take)
 }
 

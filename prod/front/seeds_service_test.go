@@ -35,8 +35,17 @@ func (s *seed) ask(ctx context.Context, name string) error {
 	return nil
 }
 
+// readOnlySuffix turns a token into one of the same tenant that may only read. Both are revoked together.
+const readOnlySuffix = "-read"
+
 func (v seedService) TokenRights(ctx context.Context, token string) (front.Rights, error) {
 	rights, err := access.Everything, v.seed.ask(ctx, "token")
+	token, onlyReads := strings.CutSuffix(token, readOnlySuffix)
+	if onlyReads {
+		read, all := &s2.ReadWrite{Read: true}, &s2.ResourceSet{Prefix: new("")}
+		groups := &s2.OpGroups{Account: read, Basin: read, Stream: read}
+		rights = access.RightsOf(s2.TokenInfo{Scope: s2.Scope{Basins: all, Streams: all, OpGroups: groups}})
+	}
 	rights.Tenant, rights.TrustedUntil = &tenant.ID{Basin: basin}, time.Now().Add(4*time.Second)
 	v.seed.Lock()
 	defer v.seed.Unlock()

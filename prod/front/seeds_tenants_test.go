@@ -35,6 +35,19 @@ func (c *call) isRefusedBy(limit tenant.Limit) bool {
 	return s2.HasCode(c.err, s2.CodeRateLimited) && strings.Contains(c.err.Error(), string(limit)+"=")
 }
 
+// list sends a request whose kind depends on its token. Only its admission is judged.
+func (s *seed) list() {
+	c := s.newCall("GET")
+	c.URL.Path, c.mistaken = steptest.Pick(s.Case, "of", "/v1/streams", "/v1/basins"), false
+	c.Header.Del(s2.GenerationHeader)
+	c.judge = func([]s2.SequencedRecord) error { return nil }
+	if c.token != "" && s.either("may only read") {
+		c.kind = tenant.OfReader
+		c.Header.Set("Authorization", "Bearer "+c.token+readOnlySuffix)
+	}
+	s.send(c, func(*http.Response, []byte) error { return nil })
+}
+
 // checkPlaces requires that a refusal by open-requests has as many requests of its own kind beside it.
 func (s *seed) checkPlaces(c *call) error {
 	if !c.isRefusedBy(tenant.OpenRequests) || c.disturbed || c.moves > 0 { // An earlier try may still be open.
@@ -42,7 +55,7 @@ func (s *seed) checkPlaces(c *call) error {
 	}
 	var beside int64
 	for _, other := range s.calls {
-		sameKind := other != c && other.limited && (other.Method == http.MethodPost) == (c.Method == http.MethodPost)
+		sameKind := other != c && other.limited && other.kind == c.kind
 		unanswered := other.err != nil && !errors.As(other.err, new(*s2.Error)) // The server may not know that it has left.
 		mayBeOpen := unanswered || other.disturbed || other.ended.Add(7*time.Second).After(c.began)
 		if sameKind && mayBeOpen && !other.began.After(c.ended) {

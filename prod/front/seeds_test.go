@@ -24,6 +24,7 @@ import (
 	"nova/prod/internal/access"
 	"nova/prod/internal/encrypt"
 	"nova/prod/internal/roster"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -45,6 +46,7 @@ func TestSeedsOfTheFront(t *testing.T) {
 		c.Step("append", 5, s.append)
 		c.Pauses(10, time.Millisecond, 30*time.Millisecond, 400*time.Millisecond, 1100*time.Millisecond, 4100*time.Millisecond)
 		c.Step("read", 4, s.read)
+		c.Step("list", 1, s.list)
 		if s.limits.BytesPerSecond > 0 {
 			c.Step("a crowd", 1, s.crowd)
 		}
@@ -314,9 +316,10 @@ func (s *seed) checkAnswers() {
 type call struct {
 	*http.Request
 	stream, token string
-	version       int  // 0 for HTTP/1, and 1 for HTTP/2
-	mistaken      bool // it must be refused
-	repeatable    bool // a move must not show
+	version       int         // 0 for HTTP/1, and 1 for HTTP/2
+	mistaken      bool        // it must be refused
+	repeatable    bool        // a move must not show
+	kind          tenant.Kind // as which it counts among the open requests
 	patience      time.Duration
 	judge         func(stored []s2.SequencedRecord) error
 
