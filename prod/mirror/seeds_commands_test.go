@@ -245,8 +245,8 @@ func (s *commandSeed) copyWithObstacle() {
 	}(maps.Clone(source), maps.Clone(target), maps.Clone(s.inTarget))
 
 	obstacles := []string{"a gap", "a lost object", "a late slot", "a lost slot below a cut", "a damaged spare", "another cluster",
-		"a crash", "no backup", "a cut meanwhile", "a vanished copy", "an older source", "a taken copy", "a restored source",
-		"a source that is a copy", "an inherited copy", "a lost end", "a lost state", "a purged fence"}
+		"a crash", "a gap in a new chain", "no backup", "a cut meanwhile", "a vanished copy", "an older source", "a taken copy",
+		"a restored source", "a source that is a copy", "an inherited copy", "a lost end", "a lost state", "a purged fence"}
 	n := rand.New(rand.NewPCG(rapid.Uint64().Draw(s.T, "obstacle"), uint64(len(source)))).IntN(len(obstacles)) // evenly
 	obstacle, spare := obstacles[n], folder+plan.ObjectOf("b", 2, &s.server.entries[0]).Key()
 	source[spare] = s.server.written[folder+slotKey(0)]
@@ -268,9 +268,14 @@ func (s *commandSeed) copyWithObstacle() {
 		delete(source, gap)
 		succeeds, isLoss = accepts, true
 	case "a crash": // Only the last of the slots in flight has landed, and a settlement has begun.
-		last := s.server.end.slots + modelPipeline - 1
-		source[folder+slotKey(last)], source[folder+slotKey(last+1)] = source[gap], format.EncodeFence("s", 1, uint64(last+1))
+		s.server.crash(1, uint64(s.server.end.slots+modelPipeline-1))
 		succeeds, isLoss = accepts || c.isStopped, !c.isStopped
+	case "a gap in a new chain": // Only the log has its pipeline, and so tells a crash from a loss.
+		pipeline, beyond := steptest.Pick[uint32](s.Case, "pipeline", 4, 2), steptest.Pick[uint32](s.Case, "slots beyond it", 0, 0, 1)
+		s.server.beginChain(3, pipeline)
+		s.server.crash(3, uint64(pipeline-1+beyond))
+		isLoss = beyond > 0 || !c.isStopped
+		succeeds = accepts || !isLoss
 	case "a late slot": // It was not acknowledged when the run began.
 		delete(source, gap)
 		defer time.AfterFunc(gapWait/2, func() { s.Locked(s.server.putBack) }).Stop()

@@ -86,6 +86,18 @@ func (m *modelServer) writeLog() {
 	m.end.logs++
 }
 
+// beginChain adds a chain to the source's log. The model does not track it, so the caller must undo it.
+func (m *modelServer) beginChain(epoch uint64, pipeline uint32) {
+	key, constants := logKey(m.end.logs), format.ChainConst{Stores: []core.Store{"source"}, Pipeline: pipeline}
+	m.objects[folder+key] = sealChange(key, keys.ChainConst("s", epoch), constants.Encode())
+}
+
+// crash leaves a last slot and a fence in the source. The caller must undo this too.
+func (m *modelServer) crash(epoch, last uint64) {
+	m.objects[folder+keys.Slot("s", epoch, last)] = m.written[folder+slotKey(0)]
+	m.objects[folder+keys.Slot("s", epoch, last+1)] = format.EncodeFence("s", epoch, last+1)
+}
+
 // backUp writes a settled object and a backup, and deletes what no retained backup needs.
 func (m *modelServer) backUp() {
 	first := uint64(2 * len(m.backups))
