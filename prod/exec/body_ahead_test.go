@@ -2,9 +2,12 @@ package exec
 
 import (
 	"fmt"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"pgregory.net/rapid"
 
 	"nova/core"
 )
@@ -44,4 +47,29 @@ func TestEachByteIsFetchedOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A body that is short, or has very many short ranges, is stored if each read is in time, however long all of them take.
+func TestDrawnRewritesFromASlowStore(t *testing.T) {
+	const chunk, veryMany = 1 << 10, 300
+	rapid.Check(t, func(t *rapid.T) {
+		rapid.SyncTest(t, func(t *rapid.T) {
+			store, ranges := newFakeStore(), oneOf(t, "ranges", 40, 3, veryMany)
+			slow := &slowStore{store, oneOf(t, "a read takes", bodyStall*9/10, bodyStall/10, roundTrip)}
+			o := Options{
+				Dials: core.SpecDials(), Meta: &fakeMeta{}, Stores: map[core.Store]ObjectStore{"a": slow}, Log: slog.New(slog.DiscardHandler),
+				Cache: NewCache(oneOf[int64](t, "cache", 1<<20, chunk)), Buffer: oneOf[int64](t, "buffer", 40, veryMany) * chunk,
+			}
+			o.Dials.SizeTrigger = 32 * chunk // Each chunk is read directly.
+			d, err := New(o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer d.Close()
+			r := publish(d, "data/1", store.addSlots(0, ranges, chunk)[0])
+			if stored := len(store.objects["data/1"]); r.Outcome != core.OK || stored != ranges*chunk {
+				t.Errorf("slow reads must not fail a rewrite: it ends with %s %s, and stores %d bytes", r.Outcome, r.Val, stored)
+			}
+		})
+	})
 }
