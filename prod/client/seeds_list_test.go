@@ -118,7 +118,8 @@ func (s *listSeed) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (s *listSeed) page(after string) s2.TailList {
-	if s.pagesLeft--; s.pagesLeft == -1 {
+	s.pagesLeft--
+	if s.pagesLeft == -1 {
 		s.change()
 	}
 	page := s2.TailList{ListOrigin: s.origin}

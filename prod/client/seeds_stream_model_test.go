@@ -109,7 +109,8 @@ func (s *oneStream) attempt(ctx context.Context, effect func() ([]byte, error)) 
 		if len(s.fates) > 0 {
 			next, s.fates = s.fates[0], s.fates[1:]
 		}
-		if s.met[next]++; next != isRefused && next != failsBefore {
+		s.met[next]++
+		if next != isRefused && next != failsBefore {
 			body, err = effect()
 		}
 	})
@@ -151,7 +152,8 @@ func (s *oneStream) RoundTrip(r *http.Request) (*http.Response, error) {
 		if err == nil {
 			ask.Start, err = ask.Begin(s.tail(), nil)
 		}
-		if ask.Count = cmp.Or(ask.Count, new(uint64(math.MaxUint64))); err != nil || isSession {
+		ask.Count = cmp.Or(ask.Count, new(uint64(math.MaxUint64)))
+		if err != nil || isSession {
 			media, session = s2.Session, func(to io.Writer) error { return s.sendBatches(r.Context(), &ask, generation, to) }
 			return nil, err
 		}

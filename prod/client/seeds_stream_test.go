@@ -103,7 +103,8 @@ func (s *restoredReader) follow(ctx context.Context) {
 
 func (s *restoredReader) judgeWarning(text string) {
 	s.Locked(func() {
-		if s.warned = true; s.passed == nil || s.passed.SeqNum >= s.first {
+		s.warned = true
+		if s.passed == nil || s.passed.SeqNum >= s.first {
 			s.Errorf("a reader must check a record that is not trimmed: %s", text)
 		}
 	})
