@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"nova/core"
@@ -92,6 +93,7 @@ func StartWith(t testing.TB, d core.Dials, buckets [core.Classes][]string, spare
 	_, hasOthers := tests.LoadOrStore(t, true)
 	t.Cleanup(func() {
 		stop()
+		synctest.Wait() // A request that has just arrived must be counted first.
 		pending.Wait()
 		if !hasOthers { // The bubble's clock stops with the test, so let goroutines that only sleep end first.
 			time.Sleep(time.Hour)
