@@ -2,6 +2,7 @@ package soak
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -44,10 +45,13 @@ func rollAndSwitch(t *testing.T, release, notice string, rollsBack bool) {
 	a, b := f.Star(old, "star-a", short), f.Star(old, "star-b", short)
 	all := []*fleet.Process{a, f.Auditor(old, "auditor-a", short), b, f.Auditor(old, "auditor-b", short)}
 	load := f.NewLoad(f.Client(time.Minute, a, b), streams)
-	stop := load.Offer(perSecond)
-	changes := churn{client: f.Client(time.Minute, a, b)}
-	stopChanges := changes.start(t.Context())
-	defer stopChanges()
+	changes := churn{client: f.Client(time.Minute, a, b), patient: true}
+	startClients := func() (stop func()) {
+		stopLoad, stopChanges := load.Offer(perSecond), changes.start(t.Context())
+		return sync.OnceFunc(func() { stopLoad(); stopChanges() })
+	}
+	stop := startClients()
+	defer func() { stop() }()
 	serve := func(after string) {
 		t.Helper()
 		before, changed := load.Stats(), changes.acked.Load()
@@ -66,7 +70,9 @@ func rollAndSwitch(t *testing.T, release, notice string, rollsBack bool) {
 	if rollsBack {
 		roll("forward", nova, all)
 		roll("back", old, all)
+		stop() // On a busy machine, clients add streams about as fast as they are verified.
 		run(old, "verify", true, "")
+		stop = startClients()
 	}
 	roll("forward", nova, all[:3])
 	if notice != "" {
@@ -90,7 +96,6 @@ func rollAndSwitch(t *testing.T, release, notice string, rollsBack bool) {
 		serve("the refusals")
 	}
 	stop()
-	stopChanges()
 	changes.each(t, (*churned).check)
 	trimmed := 0
 	for _, s := range changes.streams {
