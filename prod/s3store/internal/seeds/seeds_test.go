@@ -289,6 +289,16 @@ func (s *seed) withoutFault(op core.Op) (core.Reply, error) {
 
 // findUploads lists those of one key, or all. Only the latter may be incomplete, and must then say so.
 func (s *seed) findUploads() {
+	for len(s.uploads) < 3 && steptest.Pick(s.Case, "another process has left one", true, false, true) {
+		_, err := s.withoutFault(core.CreateUpload(s.object(), soon()))
+		s.must(err)
+	}
+	for range 3 { // Few of the faults concern a listing.
+		s.findUploadsOnce()
+	}
+}
+
+func (s *seed) findUploadsOnce() {
 	op, ofAll := core.ListUploads(s.object()), steptest.Pick(s.Case, "all", false, true)
 	var want core.Reply
 	for _, id := range slices.Sorted(maps.Keys(s.uploads)) {
