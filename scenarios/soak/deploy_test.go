@@ -32,7 +32,10 @@ type shipped struct {
 }
 
 // command is what a shipped file starts.
-type command struct{ env, args []string }
+type command struct {
+	env, args []string
+	socket    string // the address in its socket unit, if it has one
+}
 
 func newShipped(t *testing.T) *shipped {
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
@@ -72,7 +75,7 @@ func (s *shipped) unit(name, page string) command {
 	if needsTokens := args[0] == "star" || args[0] == "serve"; needsTokens && !strings.Contains(s.file(name), "\nUser=nova\n") {
 		s.t.Errorf("%s cannot read a tokens file that belongs to the user nova", name)
 	}
-	return command{slices.Concat(s.settings(name, "Environment="), s.settings(page, "")), args}
+	return command{env: slices.Concat(s.settings(name, "Environment="), s.settings(page, "")), args: args}
 }
 
 type manifest struct {
@@ -109,7 +112,7 @@ func (s *shipped) machine() *fleet.Machine {
 
 // start starts a service, which must still run at the end of the test.
 func (s *shipped) start(m *fleet.Machine, c command) {
-	cmd, log := m.Command(c.env, c.args...), &strings.Builder{}
+	cmd, log := m.Service(c.socket, c.env, c.args...), &strings.Builder{}
 	cmd.Stdout, cmd.Stderr, cmd.Cancel = log, log, nil
 	p, err := child.Start(cmd)
 	s.must(err)
@@ -164,7 +167,7 @@ func TestTheShippedFilesRun(t *testing.T) {
 	t.Run("a fleet under systemd", func(t *testing.T) {
 		s := newShipped(t)
 		a, b, star := s.machine(), s.machine(), s.unit("star", "docs/operations/fleet.md")
-		s.finish(a, command{star.env, []string{"init", "--name", "prod"}})
+		s.finish(a, command{env: star.env, args: []string{"init", "--name", "prod"}})
 		for _, m := range []*fleet.Machine{a, b} {
 			s.start(m, star)
 			s.start(m, s.unit("auditor", "docs/operations/fleet.md"))
@@ -172,7 +175,7 @@ func TestTheShippedFilesRun(t *testing.T) {
 		s.serves(a, b)
 		s.finish(a, s.unit("scrub", "docs/operations/fleet.md"))
 		s.awaitStatus(a, star.env, "HEALTHY")
-		s.start(s.machine(), command{append(star.env, "NOVA_URL=http://"+a.IP+":7070"), star.args})
+		s.start(s.machine(), command{env: append(star.env, "NOVA_URL=http://"+a.IP+":7070"), args: star.args})
 		s.awaitStatus(a, star.env, "both have the URL")
 	})
 	t.Run("a fleet on Kubernetes", func(t *testing.T) {
@@ -191,7 +194,11 @@ func TestTheShippedFilesRun(t *testing.T) {
 		}
 	})
 	for name, serve := range map[string]func(*shipped) command{
-		"systemd":      func(s *shipped) command { return s.unit("serve", "docs/operations/install.md") },
+		"systemd": func(s *shipped) command {
+			c := s.unit("serve", "docs/operations/install.md")
+			c.socket = regexp.MustCompile(`ListenStream=(.*)`).FindStringSubmatch(s.file("deploy/nova-serve.socket"))[1]
+			return c
+		},
 		"Kubernetes":   func(s *shipped) command { return s.pod("serve") },
 		"a Deployment": func(s *shipped) command { return s.pod("serve-takeover") },
 		"Compose": func(s *shipped) command {
@@ -199,7 +206,7 @@ func TestTheShippedFilesRun(t *testing.T) {
 				Services map[string]struct{ Command []string }
 			}
 			s.must(yaml.Unmarshal([]byte(s.file("deploy/compose.yaml")), &file))
-			return command{[]string{"NOVA_BUCKET=my-streams"}, file.Services["nova"].Command}
+			return command{env: []string{"NOVA_BUCKET=my-streams"}, args: file.Services["nova"].Command}
 		},
 	} {
 		t.Run("serve by "+name, func(t *testing.T) {

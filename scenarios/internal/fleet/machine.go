@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"nova/internal/testkit/novabin"
@@ -43,14 +44,26 @@ func (f *Fleet) ip(format string, args ...string) {
 
 // NewNetwork makes a bridge in the address range that is reserved for tests.
 func (f *Fleet) NewNetwork() *Network {
-	id := rand.N(256)
+	id := f.addBridge()
 	n := &Network{fleet: f, bridge: fmt.Sprint("nova", id), subnet: fmt.Sprintf("198.18.%d.", id)}
-	f.ip("link add BRIDGE type bridge", "BRIDGE", n.bridge)
 	f.tb.Cleanup(func() { f.ip("link del BRIDGE", "BRIDGE", n.bridge) })
 	f.ip("addr add IP/24 dev BRIDGE", "BRIDGE", n.bridge, "IP", n.subnet+"1")
 	f.ip("link set BRIDGE up", "BRIDGE", n.bridge)
 	n.Etcd, n.S3 = n.relay(f.Etcd.Endpoints()[0]), n.relay(f.s3.URL)
 	return n
+}
+
+// addBridge returns the number of a new bridge. Other tests may have taken some numbers.
+func (f *Fleet) addBridge() int {
+	var out []byte
+	var err error
+	for _, id := range rand.Perm(256) {
+		if out, err = exec.Command("ip", "link", "add", fmt.Sprint("nova", id), "type", "bridge").CombinedOutput(); err == nil {
+			return id
+		}
+	}
+	f.tb.Fatalf("add a bridge: %v: %s", err, out)
+	return 0
 }
 
 // relay makes a server on loopback reachable over the bridge.
@@ -99,13 +112,21 @@ func (n *Network) NewMachine(nova novabin.Binary) *Machine {
 }
 
 // Command prepares a nova command that has only the given environment, and the stores' credentials.
-func (m *Machine) Command(env []string, args ...string) *exec.Cmd {
+func (m *Machine) Command(env []string, args ...string) *exec.Cmd { return m.Service("", env, args...) }
+
+// Service is Command with the address of a socket unit, or "". At the first connection, systemd starts nova and
+// passes it the socket.
+func (m *Machine) Service(socket string, env []string, args ...string) *exec.Cmd {
 	const enter = `hostname "$1" && mount --bind "$2/etc" /etc && mount --bind "$2/lib" /var/lib && user=$3 && shift 3 &&
-		exec setpriv --reuid "$user" --regid "$user" --clear-groups --no-new-privs --pdeathsig KILL /var/lib/binary "$@"`
+		exec setpriv --reuid "$user" --regid "$user" --clear-groups --no-new-privs --pdeathsig KILL "$@"`
 	f := m.network.fleet
-	cmd := exec.CommandContext(f.tb.Context(), "ip", append([]string{"netns", "exec", m.name, "unshare", "--uts", "sh", "-c", enter, "sh", m.name, m.Root, fmt.Sprint(User)}, args...)...)
-	cmd.Dir, cmd.SysProcAttr = "/", dieWithParent()
-	cmd.Env = append(append([]string{"PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true"}, env...),
+	env = append(append([]string{"PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true"}, env...),
 		"NOVA_S3="+m.network.S3, "AWS_ACCESS_KEY_ID="+f.s3.AccessKey, "AWS_SECRET_ACCESS_KEY="+f.s3.SecretKey)
+	args = append([]string{"/var/lib/binary"}, args...)
+	if socket != "" { // systemd empties the environment.
+		args = slices.Concat([]string{"systemd-socket-activate", "--listen", socket, "env"}, env, args)
+	}
+	cmd := exec.CommandContext(f.tb.Context(), "ip", append([]string{"netns", "exec", m.name, "unshare", "--uts", "sh", "-c", enter, "sh", m.name, m.Root, fmt.Sprint(User)}, args...)...)
+	cmd.Dir, cmd.Env, cmd.SysProcAttr = "/", env, dieWithParent()
 	return cmd
 }
