@@ -18,7 +18,7 @@ func TestDrawnLoads(t *testing.T) {
 		For: []core.Ms{4 * hour, 6 * hour, 6 * hour, 50 * hour}, Stars: []int{1, 1, 2, 3, 8, 8}, Quota: shipped.EtcdQuota,
 		Streams: 600, Slots: 8000, Records: 16_000, Bytes: 20e9, RecordBytes: 8 << 20,
 	}
-	loads.ForEach(t, limits, []uint64{6, 251, 276}, func(t *testing.T, load *loads.Load) { runFleet(t, load, productionShards) })
+	loads.ForEach(t, limits, []uint64{6, 251, 5639}, func(t *testing.T, load *loads.Load) { runFleet(t, load, productionShards) })
 }
 
 // Every batch of the log has a crossing, so once the log has stopped, only that of the quiet record has a marker.
