@@ -67,6 +67,9 @@ func Current(tb testing.TB) Binary {
 	return Binary(exe)
 }
 
+// building is held while a release is built, because the tests of a process share the names of unfinished files.
+var building sync.Mutex
+
 // Release builds nova from a commit of the repository's history, which a shallow clone lacks.
 // The executable is kept in the user's cache directory.
 func Release(tb testing.TB, commit string) Binary {
@@ -76,6 +79,8 @@ func Release(tb testing.TB, commit string) Binary {
 		cache = tb.TempDir()
 	}
 	exe := filepath.Join(cache, "nova-servers", strings.Join([]string{"nova", commit, runtime.Version(), runtime.GOOS, runtime.GOARCH}, "-"))
+	building.Lock()
+	defer building.Unlock()
 	if _, err := os.Stat(exe); err == nil {
 		return Binary(exe)
 	}
