@@ -28,7 +28,8 @@ type ledger struct {
 	judged  []law.Change        // what the judge was told, for that of the next metastore
 
 	backups      []landedBackup
-	slots        int // replicas that were written with records
+	lastInstant  core.Ms // the time of the latest recovery
+	slots        int     // replicas that were written with records
 	doomedBasins map[string]bool
 	encrypted    bool                    // see shape
 	edits        map[string][]*edit      // by the key of a name or a basin

@@ -41,7 +41,9 @@ func (r *run) takeInstant(topics []*topic) *instant {
 		}
 	})
 	time.Sleep(margin)
-	at.until = now()
+	for at.until = now(); !r.claimInstant(at.until); at.until = now() {
+		time.Sleep(time.Millisecond)
+	}
 	time.Sleep(margin)
 	at.ended = time.Now()
 	r.s.locked(func() {
@@ -50,6 +52,13 @@ func (r *run) takeInstant(topics []*topic) *instant {
 		}
 	})
 	return at
+}
+
+// claimInstant reports whether no other recovery has a time. Two with the same source and time are one recovery with
+// a new target, whose success ends both holds: undoAsTenant judges that.
+func (r *run) claimInstant(until core.Ms) (free bool) {
+	r.s.locked(func() { free, r.told.lastInstant = until != r.told.lastInstant, until })
+	return free
 }
 
 // landedBackup is a backup, and when its first manifest has landed.
