@@ -115,7 +115,7 @@ func (g *Gate) isStandard(store core.Store) bool {
 // check compares etcd with one store, and reports whether etcd has passed.
 func (g *Gate) check(ctx context.Context, store core.Store, depth backup.Depth) (c backup.Check, ok bool) {
 	g.mu.Lock()
-	losses, began := g.losses, g.instant()
+	losses, began, unreadable := g.losses, g.instant(), g.term.unreadable
 	c.Term = g.term.known
 	g.mu.Unlock()
 	v, confirmed, answered := core.Working, false, false
@@ -130,7 +130,7 @@ func (g *Gate) check(ctx context.Context, store core.Store, depth backup.Depth) 
 		}
 		return v != core.Working
 	})
-	g.noteUnreadable(store, c.Unreadable)
+	g.noteUnreadable(store, c.Unreadable, unreadable)
 	return c, !g.refuseFor(c.Finding) && v == core.Done
 }
 

@@ -80,11 +80,11 @@ func (r *rig) config() Config {
 	}
 }
 
-// bugLog fails the test if the gate reports a bug of its own.
+// bugLog fails the test if the gate reports a bug of its own, or damage that the test has not done.
 type bugLog struct{ t *testing.T }
 
 func (l bugLog) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte("this is a bug")) {
+	if bytes.Contains(line, []byte("this is a bug")) || bytes.Contains(line, []byte("term is damaged")) {
 		l.t.Errorf("%s", line)
 	}
 	return len(line), nil

@@ -119,7 +119,8 @@ func (s *seed) compareWithANewGate() {
 	s.Locked(func() { s.change(fresh) })
 	s.AwaitClients()
 	watch := steptest.NewWatch(s.Case, fresh.gate, "Config", "Driver", "Gate.rules", "Gate.connection", "Gate.losses", "Gate.confirmer", "Gate.answered",
-		"Gate.lease", "Gate.chains", "floor.list", "floor.expected", "term.failures", "term.known", "term.lister", "term.listBegan")
+		"Gate.lease", "Gate.chains", "floor.list", "floor.expected", "term.failures", "term.known", "term.lister", "term.listBegan",
+		"term.unreadable")
 	for _, p := range s.processes {
 		p.gate.awaitLease(s.Context()) // That ends a doubt, as the next probe of readiness would.
 		watch.CheckAsNew(p.gate)

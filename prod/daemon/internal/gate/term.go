@@ -128,19 +128,19 @@ func (g *Gate) takeTerm(timeout time.Duration) core.Outcome {
 	return core.Unknown
 }
 
-// noteUnreadable reports the object of a term at the second check that cannot read it. At the first,
+// noteUnreadable reports the object of a term if it was already unreadable before this check began. Otherwise
 // a later term may just have replaced it.
-func (g *Gate) noteUnreadable(store core.Store, key string) {
+func (g *Gate) noteUnreadable(store core.Store, key, before string) {
 	if key == "" {
 		return
 	}
+	if key == before {
+		g.Log.Error("the object of an unfinished term is damaged: make sure that no copy of the metastore is in use, and delete it",
+			"object", string(store)+"/"+g.ClusterID+"/"+key)
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	object := string(store) + "/" + g.ClusterID + "/" + key
-	if object == g.term.unreadable {
-		g.Log.Error("the object of an unfinished term is damaged: make sure that no copy of the metastore is in use, and delete it", "object", object)
-	}
-	g.term.unreadable = object
+	g.term.unreadable = key
 }
 
 // storeTries is how often a request is sent before a term goes without its store.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -221,4 +222,38 @@ func TestAChangeNeedsARecentListing(t *testing.T) {
 			r.Errorf("the change is acknowledged %v before a listing is answered", early)
 		}
 	})
+}
+
+// Checks that overlap may both have listed an object that a later term has replaced. One that begins after them has not.
+func TestOnlyALaterCheckReportsTheObjectOfATerm(t *testing.T) {
+	withGate(t, format.Newest(), nil, func(r *rig) {
+		var reports damageLog
+		p, c := &rig{T: r.T}, r.config()
+		c.Log = slog.New(slog.NewTextHandler(&reports, nil))
+		r.must(p.open(c))
+		time.Sleep(time.Second)
+		r.write(core.Put(keys.TermKey, format.Term{Proposed: 1, Nonce: "nonce"}.Encode()))
+		for _, b := range r.buckets {
+			b.put(keys.TermObject(1, 1), "damaged")
+			b.listDelay.Store(int64(time.Millisecond))
+		}
+		var checks sync.WaitGroup
+		for range 2 {
+			checks.Go(func() { p.check(r.Context(), "a", backup.CheckRows) })
+		}
+		checks.Wait()
+		overlapping := reports.Swap(0)
+		p.check(r.Context(), "b", backup.CheckRows)
+		if overlapping != 0 || reports.Load() != 1 {
+			r.Errorf("overlapping checks report damage %d times, and a later one %d times", overlapping, reports.Load())
+		}
+	})
+}
+
+// damageLog counts the reports of damage.
+type damageLog struct{ atomic.Int64 }
+
+func (l *damageLog) Write(line []byte) (int, error) {
+	l.Add(int64(strings.Count(string(line), "is damaged")))
+	return len(line), nil
 }
