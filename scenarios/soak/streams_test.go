@@ -115,10 +115,9 @@ func (r *loadRun) profile(length time.Duration) {
 	}
 }
 
-// expectLevel compares the peaks of the two halves of some samples of etcd's use, which rises and falls
-// with the rewrites.
-func (r *loadRun) expectLevel(used []int64) {
-	first, second := slices.Max(used[:len(used)/2+1]), slices.Max(used[len(used)/2:])
+// expectLevel compares the peaks of two series of samples of etcd's use, which rises and falls with the rewrites.
+func (r *loadRun) expectLevel(earlier, later []int64) {
+	first, second := slices.Max(earlier), slices.Max(later)
 	r.expect(second <= first+first/10, "etcd's use is level within 10%%: peaks of %.1f and %.1f MiB", mib(first), mib(second))
 }
 
@@ -189,7 +188,8 @@ func manySmallStreamsOf(r *loadRun) {
 
 	// The reap-check of a superseded object stands for two read graces, so markers accumulate for the
 	// first 25 minutes. In the last ten, steady growth would give a sixth more.
-	r.expectLevel(r.etcdUsed[len(r.etcdUsed)*5/7:])
+	last := r.etcdUsed[len(r.etcdUsed)*5/7:]
+	r.expectLevel(last[:len(last)/2+1], last[len(last)/2:])
 
 	requests := auditor.Requests()
 	gets, outputs, slots := requests.Sum("GET"), requests["PUT settled"], r.processes[0].Requests()["PUT slot"]

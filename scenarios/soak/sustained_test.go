@@ -60,22 +60,26 @@ func sustainedAppends(t testing.TB) {
 	stop := r.load.OfferTo(star, flagOr("rate", *rate, sustainedRate))
 	began := time.Now()
 	var worst time.Duration
-	for _, s := range r.watchFor(length, *period) {
+	var roundEnds []int // as indices of etcdUsed
+	cameRound := r.watchPeriods(length+time.Hour, *period, func(s fleet.Stats) bool {
 		worst = max(worst, s.P50)
-	}
-	cameRound := func(fleet.Stats) bool { return auditor.Requests()["PUT settled"] >= int64(r.streams) }
-	if !cameRound(r.last) { // A slow machine needs longer.
-		r.watchPeriods(time.Hour, *period, cameRound)
-	}
+		if auditor.Requests()["PUT settled"] >= int64((len(roundEnds)+1)*r.streams) {
+			roundEnds = append(roundEnds, len(r.etcdUsed))
+		}
+		return len(roundEnds) >= 3 && time.Since(began) >= length
+	})
 	stop()
 
 	r.expectServed(time.Since(began))
 	measure(t, 1000*worst.Seconds(), "worst-p50-ms")
 	measure(t, (r.EtcdProcessorTime()-etcdBefore).Seconds()/time.Since(began).Seconds(), "etcd-cores")
-	r.expectLevel(r.etcdUsed)
+	if cameRound { // The first round has a lower peak: it finds no rows that came during an earlier one, and merges nothing.
+		middle := roundEnds[len(roundEnds)/2]
+		r.expectLevel(r.etcdUsed[roundEnds[0]:middle], r.etcdUsed[middle:])
+	}
 	slots, outputs := star.Requests()["PUT slot"], auditor.Requests()["PUT settled"]
 	others := auditor.Requests().Sum("PUT") + star.Requests().Sum("PUT") - slots - putsBefore
-	r.expect(outputs >= int64(r.streams), "rewrites have come round: %d outputs", outputs)
+	r.expect(cameRound, "rewrites have come round three times: %d outputs", outputs)
 	if t.Logf("%d PUTs of slots, and %d of rewrites, the change log and backups", slots, others); length >= time.Hour {
 		r.expect(2*others <= slots, "these are at most half as many: %.2f", float64(others)/float64(slots))
 	}
