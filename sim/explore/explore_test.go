@@ -70,6 +70,9 @@ func TestWorlds(t *testing.T) {
 			}
 		})
 	}
+	if tier.Selected("soak") { // A test of its own would be another job, and repeat the searches.
+		t.Run("coverage", checkCoverage)
+	}
 	if *flagRewrite && !t.Failed() {
 		rewrite(t, found)
 	}
@@ -207,10 +210,7 @@ func hastyAuditor() Actor {
 // Together the worlds have every duty at work, and meet every row of the crash table. Where a
 // world that allows cuts emits an effect of the row, the search cuts before the effect, after
 // it, and without its reply.
-//
-// Spec I4.
-func TestWorldsCoverTheDutiesAndTheCrashTable(t *testing.T) {
-	tier.Soak(t)
+func checkCoverage(t *testing.T) {
 	points, marks, queues := map[string]bool{}, map[string]bool{}, map[keys.Queue]bool{}
 	for _, w := range Worlds() {
 		for i := range w.Actors {
