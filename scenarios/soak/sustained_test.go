@@ -61,11 +61,17 @@ func sustainedAppends(t testing.TB) {
 	began := time.Now()
 	var worst time.Duration
 	var roundEnds []int // as indices of etcdUsed
+	var markersBefore, outputsBefore int64
 	cameRound := r.watchPeriods(length+time.Hour, *period, func(s fleet.Stats) bool {
 		worst = max(worst, s.P50)
-		if auditor.Requests()["PUT settled"] >= int64((len(roundEnds)+1)*r.streams) {
-			roundEnds = append(roundEnds, len(r.etcdUsed))
+		// A round writes an output or more for each stream, and then deletes the markers of its batches.
+		// Its first outputs may fall into the period in which the round before it ends.
+		markers, outputs := r.Rows("due/denorm/"), auditor.Requests()["PUT settled"]
+		if markers < markersBefore && outputs-outputsBefore >= int64(r.streams)*9/10 {
+			roundEnds, outputsBefore = append(roundEnds, len(r.etcdUsed)), outputs
+			t.Logf("round %d of rewrites has ended, and leaves %d batches", len(roundEnds), markers)
 		}
+		markersBefore = markers
 		return len(roundEnds) >= 3 && time.Since(began) >= length
 	})
 	stop()
