@@ -110,7 +110,7 @@ func (m *partSend) run(t core.Turn, e *core.Env, p *Publish, i int) bool {
 			if !answered {
 				return false
 			}
-			if cameTooLate(t, r.Outcome, m.notAfter) {
+			if cameTooLate(t, &e.Dials, r.Outcome, m.notAfter) {
 				m.step = partConfirmRight
 				continue
 			}
@@ -125,9 +125,10 @@ func (m *partSend) run(t core.Turn, e *core.Env, p *Publish, i int) bool {
 // right that is confirmed again the bytes are sent again: an attempt that gave up would have
 // wasted what its other parts took, and the next attempt would fare no better.
 //
-// The last second of a right is too late already: stores read the time to the second.
-func cameTooLate(t core.Turn, outcome core.Outcome, notAfter core.Ms) bool {
-	return outcome == core.Refused && t.Now >= notAfter-1000
+// The last second of a right is too late already: stores read the time to the second. A right
+// that is not yet due for confirmation would send the same request at once, so its refusal stands.
+func cameTooLate(t core.Turn, d *core.Dials, outcome core.Outcome, notAfter core.Ms) bool {
+	return outcome == core.Refused && t.Now >= notAfter-1000 && d.MustConfirm(notAfter-d.Admission, t.Now)
 }
 
 // part is the operation that sends part i (from 0).

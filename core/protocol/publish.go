@@ -125,7 +125,7 @@ func (p *Publish) Step(t core.Turn, e *core.Env, o *plan.Output) core.Verdict {
 			if !answered {
 				return core.Working
 			}
-			if cameTooLate(t, r.Outcome, e.Dials.NotAfter(p.confirmed)) {
+			if cameTooLate(t, &e.Dials, r.Outcome, e.Dials.NotAfter(p.confirmed)) {
 				p.step = p.confirmThen(publishCreateObject)
 				continue
 			}
