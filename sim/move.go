@@ -16,6 +16,7 @@ func (s *Sim) MovableEffects() []*Effect { return s.movable }
 // MoveEffect makes the next move of an effect: the effect lands, or its reply is delivered. A fault
 // may strike instead.
 func (s *Sim) MoveEffect(e *Effect) {
+	s.moves++
 	s.Choices.EffectMoves(e)
 	if e.stage == stageLanded {
 		if e.Proc.paused {
@@ -186,6 +187,7 @@ func (s *Sim) deliverReply(e *Effect) {
 	told := s.logReply(e)
 	p.exchange.Now = p.Clock()
 	s.takeTurn(p, p.exchange.Deliver(e.Path, e.reply))
+	s.checkResend(e)
 	if told != nil {
 		told.After, told.Passed, told.Broke = s.processState(p), passedSteps(&p.exchange), s.isBrokenInRun()
 	}

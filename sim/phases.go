@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"strings"
+
 	"nova/core"
 	"nova/core/law"
 )
@@ -159,15 +161,30 @@ const mostMovesAtOnce = 100_000
 
 // runUntil runs until a time, or a breach. It returns false if nothing can move before then.
 func (s *Sim) runUntil(end core.Ms) bool {
-	for at, moves := s.now, 0; s.breach == nil && s.now < end; moves++ {
+	for at, before := s.now, s.moves; s.breach == nil && s.now < end; {
 		if !s.Choices.DoNext() {
 			return false
 		}
 		if s.now != at {
-			at, moves = s.now, 0
-		} else if moves == mostMovesAtOnce {
+			at, before = s.now, s.moves
+		} else if moves := s.moves - before; moves >= mostMovesAtOnce {
 			s.BreakLaw(law.Drains, "%d effects have moved at one instant: a process repeats its work without waiting", moves)
 		}
 	}
 	return true
+}
+
+// checkResend objects if a machine answers the refusal of an output's bytes with the same request under the
+// same right. Such a loop seldom reaches mostMovesAtOnce, because the next fault ends it.
+func (s *Sim) checkResend(answered *Effect) {
+	op := &answered.Op
+	if answered.reply.Outcome != core.Refused || !strings.HasPrefix(op.Key, "data/") ||
+		op.Kind != core.KCreate && op.Kind != core.KUploadPart && op.Kind != core.KCopyPart {
+		return
+	}
+	for _, e := range answered.Proc.inFlight {
+		if e.Path == answered.Path && e.Op.Kind == op.Kind && e.Op.Key == op.Key && e.Op.Until == op.Until {
+			s.BreakLaw(law.Drains, "%s repeats a refused request without waiting: %s", e.Proc.Name, op)
+		}
+	}
 }

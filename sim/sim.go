@@ -139,6 +139,7 @@ type Sim struct {
 	faultsSuspended bool // see extendFaultyPhase
 
 	lines         int            // of the log
+	moves         int            // of effects
 	fingerprint   uint64         // see Report.Sum
 	landing       *Effect        // the effect that lands now, or nil
 	culprit       *Effect        // the write that broke a law, or nil
