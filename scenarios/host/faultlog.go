@@ -49,6 +49,13 @@ func (l *faultLog) add(i *injection) *injection {
 	return i
 }
 
+// countAlso counts a fault that is entered under a more general kind.
+func (l *faultLog) countAlso(f fault) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hits[f]++
+}
+
 // note enters a fault that only one process sees, for a while. nil is a client, or the object cache.
 func (l *faultLog) note(f fault, p *process, touched string, d time.Duration) *injection {
 	return l.add(&injection{fault: f, touched: touched, seenBy: []*process{p}, over: time.Now().Add(d)})

@@ -56,6 +56,9 @@ func (c *cuts) delayOf(from *process) time.Duration {
 
 func (c *cuts) set(p path, kind cutKind) {
 	c.log.open(pathCut, p.from+" to "+p.to)
+	if p.to == toMetastore && kind == silently {
+		c.log.countAlso(metastoreSilent)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.kinds == nil {
