@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 
 	"nova/core"
@@ -86,6 +87,7 @@ func (r *Recent) add(chunks []*chunk, a *serve.Answer) {
 	}
 	at := make([]core.Obj, len(a.Place.Stores))
 	for i, store := range a.Place.Stores {
+		store = core.Store(strings.Clone(string(store))) // It is a part of the whole encoded answer.
 		at[i] = core.Obj{Store: store, Key: keys.Slot(r.star, a.Place.Epoch, a.Place.Slot)}
 	}
 	off := int64(0)
@@ -162,18 +164,24 @@ func (r *Recent) Trimmed(stream uint64) uint64 {
 func (r *Recent) makeRoom() {
 	for r.used > r.room && len(r.kept) > 0 {
 		c := r.kept[0]
-		r.kept, r.used = r.kept[1:], r.used-c.cost()
+		r.kept, r.used = withoutFirst(r.kept), r.used-c.cost()
 		c.Bytes = nil
 		r.bare = append(r.bare, c)
 	}
 	for len(r.bare) > 0 && r.absorbed(r.bare[0]) {
 		c := r.bare[0]
-		r.bare = r.bare[1:]
+		r.bare = withoutFirst(r.bare)
 		if s := r.streams[c.stream]; s != nil && len(s.chunks) > 0 && s.chunks[0] == c {
-			s.chunks = s.chunks[1:]
+			s.chunks = withoutFirst(s.chunks)
 			r.drop(c.stream, s)
 		}
 	}
+}
+
+// withoutFirst also clears the first element, which the slice's array would keep in memory.
+func withoutFirst(chunks []*RecentChunk) []*RecentChunk {
+	chunks[0] = nil
+	return chunks[1:]
 }
 
 // drop forgets a stream of which nothing is left and for which nobody waits. r.mu is held.

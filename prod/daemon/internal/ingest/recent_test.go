@@ -2,7 +2,11 @@ package ingest
 
 import (
 	"fmt"
+	"runtime"
+	"strings"
 	"testing"
+	"unsafe"
+	"weak"
 
 	"nova/core"
 	"nova/core/serve"
@@ -49,5 +53,36 @@ func TestRecentRecordsAreFoundUntilTheyAreAbsorbed(t *testing.T) {
 	r.Forget(8)
 	if len(r.streams) != 0 || r.used != 0 || len(r.kept) != 0 || len(r.bare) != 0 {
 		t.Errorf("%d streams, %d bytes, %d and %d chunks are left", len(r.streams), r.used, len(r.kept), len(r.bare))
+	}
+}
+
+func TestAForgottenChunkIsFreed(t *testing.T) {
+	r := NewRecent("s1", 0)
+	for i := range uint64(5) {
+		r.add(slotOf(7, i, 100, 1, i, 0))
+	}
+	oldest := weak.Make(r.streams[7].chunks[0])
+	r.add(slotOf(7, 5, 100, 1, 5, 1))
+	if runtime.GC(); oldest.Value() != nil {
+		t.Error("the absorbed chunk is still in memory")
+	}
+	if got := len(r.Find(7, 1)); got != 5 {
+		t.Errorf("%d later chunks are found, want 5", got)
+	}
+}
+
+// A decoded answer's strings are parts of the encoded one.
+func TestAChunkDoesNotKeepItsSlotsAnswer(t *testing.T) {
+	r := NewRecent("s1", 0)
+	chunks, answer := slotOf(7, 0, 100, 1, 0, 0)
+	encoded := strings.Repeat("a", 4096)
+	kept := weak.Make(unsafe.StringData(encoded))
+	answer.Place.Stores[0] = core.Store(encoded[:2])
+	r.add(chunks, answer)
+	if runtime.GC(); kept.Value() != nil {
+		t.Error("the encoded answer is still in memory")
+	}
+	if got := r.Find(7, 0)[0].Extent.At[0].Store; got != "aa" {
+		t.Errorf("the chunk is in the store %q", got)
 	}
 }
