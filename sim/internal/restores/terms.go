@@ -1,7 +1,6 @@
 package restores
 
 import (
-	"cmp"
 	"slices"
 
 	"nova/core"
@@ -62,7 +61,12 @@ func (c *Cluster) noteStraggler(writer *fleet, key string) {
 	if writer == nil || writer.rolledBackTo == nil {
 		return
 	}
-	f, kept := cmp.Or(c.next, c.fleet), writer.rolledBackTo
+	for f := writer.successor; f != nil; f = f.successor { // The processes of a lost metastore may still run.
+		c.noteStragglerFor(f, writer.rolledBackTo, key)
+	}
+}
+
+func (c *Cluster) noteStragglerFor(f *fleet, kept *logPosition, key string) {
 	if generation, term, err := keys.ParseTermObject(key); err == nil {
 		if f.isSnapshot && generation == f.generation && term > kept.term.Proposed {
 			f.lacksTerm = true
