@@ -178,8 +178,8 @@ func (s *Sim) runUntil(end core.Ms) bool {
 // same right. Such a loop seldom reaches mostMovesAtOnce, because the next fault ends it.
 func (s *Sim) checkResend(answered *Effect) {
 	op := &answered.Op
-	if answered.reply.Outcome != core.Refused || !strings.HasPrefix(op.Key, "data/") ||
-		op.Kind != core.KCreate && op.Kind != core.KUploadPart && op.Kind != core.KCopyPart {
+	writesBytes := op.Kind == core.KCreate || op.Kind == core.KUploadPart || op.Kind == core.KCopyPart
+	if !writesBytes || answered.reply.Outcome != core.Refused || !strings.HasPrefix(op.Key, "data/") {
 		return
 	}
 	for _, e := range answered.Proc.inFlight {
