@@ -20,7 +20,9 @@ type trials struct {
 	deleted   bool                     // an object has gone since the older backup was last tried
 	unlogged  [sim.AskSetting + 1]uint // acknowledgements while some change was not logged
 	past      past
-	ofDeletes int // trials so far
+	ofDeletes int             // trials so far
+	uncovered []*world.Object // see followLosses
+	lossy     int             // restores so far
 }
 
 // tryAfter tries a backup at the last instant at which it is needed: in turn the oldest of the undo window,
@@ -35,6 +37,7 @@ func (c *Cluster) tryAfter(change *world.Change) {
 		return
 	}
 	c.stepCopier()
+	c.followLosses(change)
 	if c.Faulty() && c.Options.TriesEveryChange {
 		c.tryRestore(c.World.Clone(), c.Count.Restores.Trials%2 == 0, "after "+change.String())
 	}

@@ -1,0 +1,164 @@
+package restores
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/core/restore"
+	"nova/sim"
+	"nova/sim/checks"
+	"nova/sim/world"
+)
+
+// mostLossy bounds the lossy restores of a run.
+const mostLossy = 4
+
+// lossyRestore restores a copy of the buckets from which a slot or a log object is gone, and accepts the
+// loss. It is a process, so faults strike it. They must not change the streams that it leaves.
+type lossyRestore struct {
+	cluster *Cluster
+	name    string
+	lost    string // the object's key
+	world   *world.World
+	order   restore.Order
+	want    string // the streams after a restore without faults
+	machine restore.Restore
+	env     *core.Env
+}
+
+// followLosses notes the objects that the newest backup does not cover. Just before the next backup, it
+// loses one of them in a copy of the buckets.
+func (c *Cluster) followLosses(change *world.Change) {
+	t := &c.trials
+	if !c.Options.LossyRestores || !c.Faulty() || t.lossy == mostLossy || change.Kind != world.ObjectPut {
+		return
+	}
+	object := c.World.Bucket(change.Store).Lookup(change.Key)
+	switch {
+	case strings.HasPrefix(change.Key, keys.SlotsPrefix) && !checks.IsFence(object),
+		strings.HasPrefix(change.Key, keys.LogsPrefix) && logsDeletion(object):
+		t.uncovered = append(t.uncovered, object)
+	case strings.HasPrefix(change.Key, keys.ManifestsPrefix) && change.Key > t.manifest && t.uncovered != nil:
+		before := c.World.Clone()
+		before.Bucket(change.Store).Remove(change.Key)
+		random := rand.New(rand.NewPCG(uint64(c.Now()), uint64(c.Count.Effects)))
+		c.tryLoss(before, t.uncovered[random.IntN(len(t.uncovered))])
+		t.uncovered = nil
+	}
+}
+
+// logsDeletion reports whether a log object has a stream's tombstone.
+func logsDeletion(o *world.Object) bool {
+	content, _ := format.Unseal(o.Key, o.Tail(o.Size())) // Restores report an object that does not decode.
+	rows, _ := format.DecodeRows(content)
+	return slices.ContainsFunc(rows, func(row core.Row) bool {
+		change, _ := backup.ChangeOf(row)
+		_, noStream := keys.ParseStream(change.Key)
+		stream, _ := format.DecodeStream(change.Val)
+		return noStream == nil && stream.Deleted
+	})
+}
+
+// tryLoss restores without an object, at first without faults. Nothing proves that the last slots of an
+// open chain existed. But a restore that finds a loss must keep the records of all other slots.
+func (c *Cluster) tryLoss(w *world.World, lost *world.Object) {
+	if c.FoundBreach() != nil || c.judge == nil || c.chunks.HasLosses() {
+		return
+	}
+	defer c.BeginTrial()()
+	w.RestoreAll()
+	w.Meta = world.Meta{}
+	for _, bucket := range w.Buckets() {
+		bucket.Down = false
+		bucket.Remove(lost.Key)
+	}
+	r := &lossyRestore{cluster: c, lost: lost.Key, world: w.Clone(), order: restore.Order{AcceptLoss: true, Quick: true}}
+	when := "a restore without " + lost.Key
+	switch report, v := c.restoreAlone(w, &r.order); {
+	case v != core.Done:
+		c.BreakLaw(law.Acked, "%s fails while %s: %s", when, report.Phase, report.Why)
+	case report.Losses != nil:
+		c.judge.JudgePast(w, c.ackedOutside(lost), when)
+		c.trials.lossy++
+		r.name, r.want = fmt.Sprint("lossy-restore-", c.trials.lossy), describeStreams(w)
+		c.CallAfter(0, func() { c.StartProcess(r) })
+	}
+}
+
+// ackedOutside returns the acknowledged chunks that an object does not hold.
+func (c *Cluster) ackedOutside(o *world.Object) (acked []*checks.Chunk) {
+	var inside []format.Chunk
+	if checks.HoldsRecords(o.Key) {
+		inside = checks.FooterOf(o).Chunks()
+	}
+	for _, s := range c.streams {
+		acked = append(acked, c.chunks.Acked(s.id)...)
+	}
+	return slices.DeleteFunc(acked, func(a *checks.Chunk) bool {
+		return slices.ContainsFunc(inside, func(x format.Chunk) bool { return x.Stream == a.Stream && x.First == a.First })
+	})
+}
+
+// describeStreams gives each live stream with its range, and the records in it that are marked as lost.
+func describeStreams(w *world.World) string {
+	var b strings.Builder
+	from, end := keys.StreamsRange()
+	for _, row := range checks.Rows(&w.Meta, from, end) {
+		id, _ := keys.ParseStream(row.Key) // Package law reports rows that do not decode.
+		live, watermark := checks.StreamState(&w.Meta, id)
+		if !live {
+			continue
+		}
+		record, _ := w.Meta.Lookup(keys.Writer(id))
+		writer, _ := format.DecodeWriter(record.Val)
+		fmt.Fprintf(&b, " stream %d [%d, %d)", id, watermark, writer.End)
+		from, end := keys.RefRange(id, 0)
+		for _, row := range checks.Rows(&w.Meta, from, end) {
+			ref, _ := format.DecodeRef(row.Val)
+			for _, e := range ref.Entries {
+				if e.Lost {
+					fmt.Fprintf(&b, " without [%d, %d)", e.First, e.End())
+				}
+			}
+		}
+	}
+	return b.String()
+}
+
+func (r *lossyRestore) Name() string               { return r.name }
+func (r *lossyRestore) Role(core.Path) string      { return roleRestore }
+func (r *lossyRestore) MayRestart() bool           { return false }
+func (r *lossyRestore) OldMetastore() *world.World { return r.world }
+
+func (r *lossyRestore) Apply(op *core.Op, at world.When) core.Reply { return r.world.Apply(op, at) }
+
+func (r *lossyRestore) NewMachine(p *sim.Proc) core.Machine {
+	r.env = &p.Env
+	return r
+}
+
+func (r *lossyRestore) Step(t core.Turn) bool {
+	return r.machine.Step(t, r.env, &r.order) != core.Working
+}
+
+// ProcessEnded has a second restore take over if this one has not finished, and judges the result.
+func (r *lossyRestore) ProcessEnded(*sim.Proc, bool) {
+	c := r.cluster
+	defer c.BeginTrial()()
+	if _, finished := r.world.Meta.Lookup(keys.ClusterKey); !finished {
+		var second restore.Restore
+		if c.runAlone(r.world, func(t core.Turn, e *core.Env) core.Verdict { return second.Step(t, e, &r.order) }) != core.Done {
+			c.BreakLaw(law.Acked, "a second restore without %s fails while %s: %s", r.lost, second.Report.Phase, second.Report.Why)
+		}
+	}
+	if got := describeStreams(r.world); got != r.want {
+		c.BreakLaw(law.Acked, "a restore without %s gives%s, and without faults%s", r.lost, got, r.want)
+	}
+}
