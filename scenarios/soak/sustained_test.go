@@ -64,8 +64,8 @@ func sustainedAppends(t testing.TB) {
 	var markersBefore, outputsBefore int64
 	cameRound := r.watchPeriods(length+time.Hour, *period, func(s fleet.Stats) bool {
 		worst = max(worst, s.P50)
-		// A round writes an output or more for each stream, and then deletes the markers of its batches.
-		// Its first outputs may fall into the period in which the round before it ends.
+		// A round writes an output or more for each stream. It counts as ended once it has written most
+		// of them and markers of batches go, which can be shortly before its last output.
 		markers, outputs := r.Rows("due/denorm/"), auditor.Requests()["PUT settled"]
 		if markers < markersBefore && outputs-outputsBefore >= int64(r.streams)*9/10 {
 			roundEnds, outputsBefore = append(roundEnds, len(r.etcdUsed)), outputs
