@@ -63,6 +63,20 @@ func TestAHoldKeepsItsBackupUntilItEnds(t *testing.T) {
 	}
 }
 
+func TestASlowBackupBringsNoOldOneBack(t *testing.T) {
+	d, all := core.SpecDials(), backupsAt(1, 40, 35, 30, 25, 20, 15)
+	slow := keys.Backup{Generation: 1, Rev: 41, Began: 33 * minute}
+	l := List{asked: 1}
+	items := []core.Item{{Key: slow.Manifest()}, {Key: keys.Hold{Until: 38 * minute, Backup: all[5], Confirmed: true}.Key()}}
+	for _, b := range all {
+		items = append(items, core.Item{Key: b.Manifest()})
+	}
+	l.take(items)
+	if got := l.Recoverable(1, d.ReadGrace); !slices.Equal(got, append([]keys.Backup{slow}, all[:3]...)) {
+		t.Errorf("%v are recoverable, want all from minute 30", got)
+	}
+}
+
 func TestAPruneBoundsHolds(t *testing.T) {
 	all := backupsAt(1, 40, 35)
 	for _, test := range []struct {

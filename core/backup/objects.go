@@ -162,8 +162,11 @@ func (l *List) Restorable() []keys.Backup { return l.Backups[:min(len(l.Backups)
 func (l *List) Newest(generation uint32) []keys.Backup { return l.Kept(generation, 0) }
 
 // Kept returns the backups that stay, newest first: Retained of a generation, and those back to one that
-// began a whole window before its newest, or that a hold names. These may be of earlier generations. The
+// began a whole window before a newer one, or that a hold names. These may be of earlier generations. The
 // window of a cluster is its read grace.
+//
+// Backups are ordered by revision, so a slow one can be the newest without having begun last. It does not
+// bring back the backups that another has put out of the window: their objects may be gone.
 //
 // Invariant: each of Recoverable restores, up to any later time of its generation. No clock is read, so a
 // wrong one prunes nothing.
@@ -182,9 +185,13 @@ func (l *List) kept(generation uint32, window core.Ms, onlyConfirmed bool) []key
 	if n == 0 || window == 0 {
 		return all[:n]
 	}
-	held := l.oldestHeld(all[0], onlyConfirmed)
-	for n < len(all) && (all[n-1].Began > all[0].Began-window || all[n].Manifest() >= held) {
-		n++
+	for latest := all[0]; n < len(all); n++ {
+		if all[n-1].Began <= latest.Began-window && all[n].Manifest() < l.oldestHeld(latest, onlyConfirmed) {
+			break
+		}
+		if all[n-1].Began > latest.Began {
+			latest = all[n-1]
+		}
 	}
 	return all[:n]
 }

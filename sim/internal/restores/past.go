@@ -105,8 +105,7 @@ func (p *past) wrong(m *world.Meta, i int, now *Stream) string {
 // leaveOldest removes the manifests that are newer than the oldest backup of the undo window, and returns that.
 func (c *Cluster) leaveOldest(w *world.World) keys.Backup {
 	all := c.backups(w).Backups
-	newest := all[0]
-	for ; len(all) > 1 && all[1].Generation == newest.Generation && newest.Began-all[0].Began < c.Dials.ReadGrace; all = all[1:] {
+	for oldest := c.oldestNeeded(all, all[0].Generation); slices.Contains(all[1:], oldest); all = all[1:] {
 		for _, bucket := range w.Buckets() {
 			bucket.Remove(all[0].Manifest())
 		}

@@ -71,7 +71,8 @@ func (g *gate) flushCounts(logged backup.Instant) bool {
 func (c *Cluster) oldestNeeded(all []keys.Backup, generation uint32) (oldest keys.Backup) {
 	own := slices.DeleteFunc(slices.Clone(all), func(b keys.Backup) bool { return b.Generation != generation })
 	for i := 1; i < len(own); i++ {
-		if oldest = own[i]; own[0].Began-oldest.Began >= c.Dials.ReadGrace {
+		oldest = own[i]
+		if slices.ContainsFunc(own[:i], func(newer keys.Backup) bool { return newer.Began-oldest.Began >= c.Dials.ReadGrace }) {
 			break
 		}
 	}
@@ -88,6 +89,12 @@ func (c *Cluster) floor(generation uint32) core.Floor {
 	}
 	if floor.Rev != oldest.Rev {
 		c.BreakLaw(law.Bytes, "the floor is %d, and the undo window begins with %s", floor.Rev, oldest.Manifest())
+	}
+	if f := c.fleet; c.Serves() && generation == f.generation && list.Answered == len(c.Stores.ByClass[core.Standard]) {
+		if floor.Rev < f.floor {
+			c.BreakLaw(law.Bytes, "the floor falls from %d to %d, so a backup counts again whose objects may be gone", f.floor, floor.Rev)
+		}
+		f.floor = floor.Rev
 	}
 	return floor
 }
