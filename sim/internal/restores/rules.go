@@ -94,7 +94,10 @@ func (c *Cluster) floor(generation uint32) core.Floor {
 		if floor.Rev < f.floor {
 			c.BreakLaw(law.Bytes, "the floor falls from %d to %d, so a backup counts again whose objects may be gone", f.floor, floor.Rev)
 		}
-		f.floor = floor.Rev
+		// A late manifest of a restore can lower the first floor, but all backups of a restore have the same rows.
+		if slices.ContainsFunc(list.Backups, func(b keys.Backup) bool { return b.Generation == generation && b.Rev < floor.Rev }) {
+			f.floor = floor.Rev
+		}
 	}
 	return floor
 }
