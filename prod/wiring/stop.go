@@ -152,11 +152,15 @@ func (i *idleConnections) close() {
 				continue
 			}
 		}
-		if secure, ok := c.(*tls.Conn); ok { // The write of its closing alert may block.
-			c = secure.NetConn()
-		}
-		_ = c.Close() // The server notices, and reports the connection as closed.
+		closeAtOnce(c)
 	}
+}
+
+func closeAtOnce(c net.Conn) {
+	if secure, ok := c.(*tls.Conn); ok { // The write of its closing alert may block.
+		c = secure.NetConn()
+	}
+	_ = c.Close() // The server notices, and reports the connection as closed.
 }
 
 // Shutdown implements daemon.Door.
@@ -168,7 +172,7 @@ func (d door) Shutdown(ctx context.Context) error {
 		}
 		ended = d.requests.ended.Load()
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second) // A connection that has sent nothing would get five.
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return d.Server.Shutdown(ctx)
 }

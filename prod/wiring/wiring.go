@@ -86,7 +86,12 @@ func (p *Process) NewServer(l net.Listener, h http.Handler) *http.Server {
 	s := &http.Server{Handler: h, ReadHeaderTimeout: idleFor, IdleTimeout: idleFor, MaxHeaderBytes: 16 << 10}
 	s.ErrorLog = log.New(errorLog{p.Log}, "", 0)
 	front.Speak(s)
-	s.ConnState = p.idle.track
+	unused := &unusedConnections{all: map[net.Conn]struct{}{}}
+	s.RegisterOnShutdown(unused.close)
+	s.ConnState = func(c net.Conn, state http.ConnState) {
+		unused.track(c, state)
+		p.idle.track(c, state)
+	}
 	p.parts.Lock()
 	defer p.parts.Unlock()
 	p.Doors, p.Listeners = append(p.Doors, door{s, &p.requests}), append(p.Listeners, l)
