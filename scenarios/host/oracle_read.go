@@ -27,6 +27,7 @@ type reading struct {
 	err     error
 
 	mayBeLate func() bool // whether a fault excuses that a follower does not get each record soon
+	metStop   func() bool // whether the star that the client has reached was stopping; set for single reads
 
 	raw       bool       // bytes that are not UTF-8 are replaced
 	resumed   bool       // by Last-Event-ID
@@ -112,6 +113,9 @@ func (d *reading) judgeWait() error {
 	}
 	quiet := d.ended.Sub(d.began)
 	early := quiet < *d.ask.Wait-10*time.Millisecond
+	if early && d.isUnary() && quiet >= time.Second && d.metStop() { // That star waits only one more second.
+		return nil
+	}
 	if len(d.arrived) > 0 {
 		quiet = d.ended.Sub(d.arrived[len(d.arrived)-1])
 	}

@@ -141,6 +141,7 @@ func (u *user) read(t *topic, at *node, ask s2.Read, media s2.Media) *reading {
 		d.tails = append(d.tails, out.Tail)
 	}
 	x.judge(func(l *ledger, w window) {
+		d.metStop = func() bool { return l.faults.excuses(sentElsewhere, span{d.began, d.ended}, x.meetsStop) }
 		d.mayBeLate = func() bool {
 			return l.faults.excuses(lateRecords, span{d.began, d.ended}, func(i *injection) bool {
 				return i.hindersStars() || x.isDisturbedBy(i) || i.fault == starRestarted && u.r.shape.weather != calm
