@@ -43,8 +43,11 @@ const Tenants = "fd0a4c55"
 // Workers is the commit of the release that introduced workers. It has format 3.
 const Workers = "ad9bb49e"
 
+// Exec is the commit of the release that introduced --exec for workers. It has format 3.
+const Exec = "667a9859"
+
 // Latest is the commit of the last release.
-const Latest = Workers
+const Latest = Exec
 
 // current is the working tree's executable in Go's cache, once a test has built it.
 var current struct {
