@@ -243,21 +243,6 @@ func (b breaches) text(t *testing.T) string {
 	return out.String()
 }
 
-// BenchmarkNova measures effects a second, with the laws and without.
-func BenchmarkNova(b *testing.B) {
-	for _, laws := range []bool{true, false} {
-		b.Run(fmt.Sprintf("laws=%v", laws), func(b *testing.B) {
-			var n int64
-			for i := 0; b.Loop(); i++ {
-				c := configOf(b, uint64(i))
-				c.NoLaws = !laws
-				n += sim.Run(c).Count.Effects
-			}
-			b.ReportMetric(float64(n)/b.Elapsed().Seconds(), "effects/s")
-		})
-	}
-}
-
 // Enough seeds reach every operation, outcome, verdict, fault, law and request,
 // but for what is excused with a reason; and nothing is excused that is reached
 // by many.

@@ -361,13 +361,3 @@ func TestDials(t *testing.T) {
 		}
 	}
 }
-
-func BenchmarkLoop(b *testing.B) {
-	plan := faults.Plan{}
-	var n int64
-	for i := 0; b.Loop(); i++ {
-		r, _ := toyRun(uint64(i), nil, false, &plan)
-		n += r.Count.Effects
-	}
-	b.ReportMetric(float64(n)/b.Elapsed().Seconds(), "effects/s")
-}

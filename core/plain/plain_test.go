@@ -188,21 +188,3 @@ func TestPrint(t *testing.T) {
 		t.Errorf("Print shows zero fields:\n%s", got)
 	}
 }
-
-func BenchmarkClone(b *testing.B) {
-	m := &tree{}
-	drive(m, 4, 0)
-	b.ReportAllocs()
-	for b.Loop() {
-		clone(m)
-	}
-}
-
-func BenchmarkAppend(b *testing.B) {
-	m := &tree{}
-	drive(m, 4, 0)
-	var buf []byte
-	for b.Loop() {
-		buf = plain.Append(buf[:0], m)
-	}
-}

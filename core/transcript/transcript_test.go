@@ -209,16 +209,6 @@ func TestZerosAreANumber(t *testing.T) {
 	}
 }
 
-func BenchmarkAppendTurn(b *testing.B) {
-	turn := full(KTurn).Turn
-	var buf []byte
-	b.ReportAllocs()
-	for b.Loop() {
-		buf = AppendTurn(Frame(buf[:0]), &turn)
-		Seal(buf, 0)
-	}
-}
-
 func FuzzDecode(f *testing.F) {
 	for k := KSegment; k < kinds; k++ {
 		f.Add(string(Append(nil, full(k))))

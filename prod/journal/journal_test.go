@@ -384,33 +384,3 @@ func TestTailsAreBlanked(t *testing.T) {
 		t.Errorf("the journal holds %q: %v", secret, err)
 	}
 }
-
-// The difference between the two is what the journal costs the goroutine that runs a
-// machine, for a turn that reads a row of 200 bytes.
-func BenchmarkTurn(b *testing.B) {
-	val := strings.Repeat("v", 200)
-	b.Run("unrecorded", func(b *testing.B) {
-		m := &counter{}
-		var x core.Exchange
-		m.Step(x.Start())
-		for b.Loop() {
-			m.Step(x.Deliver(x.Effects[0].Path, core.Reply{Val: val, Rev: 7}))
-		}
-	})
-	b.Run("recorded", func(b *testing.B) {
-		j, err := Open(Config{Dir: b.TempDir(), MaxBytes: 64 << 20})
-		if err != nil {
-			b.Fatal(err)
-		}
-		r := beginCounter(j)
-		b.ReportAllocs()
-		for b.Loop() {
-			r.turn(val)
-		}
-		if err := j.Close(); err != nil {
-			b.Fatal(err)
-		}
-		s := j.Stats()
-		b.ReportMetric(100*float64(s.Dropped)/float64(s.Dropped+s.Turns), "%dropped")
-	})
-}

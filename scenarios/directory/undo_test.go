@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -193,39 +192,6 @@ func TestAStreamIsRecoveredAfterTwoTakeovers(t *testing.T) {
 		t.Errorf("it has %v, want %v", got, want)
 	}
 	u.call(true, "5 records", "stream", "recover", "orders", "--at", valueOf(undo, "--at"), "--to", "orders", "--bucket", "streams")
-}
-
-// BenchmarkRecovery recovers 20,000 records of 1 KB that begin at number 50 million, and compares that
-// with the same records from number 0.
-func BenchmarkRecovery(b *testing.B) {
-	r, ctx := newRig(b), b.Context()
-	u := undoing{rig: r, server: r.start(r.server("data"))}
-	recoverFrom := func(name string, first uint64) time.Duration {
-		s := r.client(u.server).Stream(client.DefaultBasin, name)
-		must(b, s.Create(ctx, s2.StreamConfig{}))
-		for next := uint64(0); next < first; {
-			trim := []client.Record{{Record: s2.Command{Name: s2.Trim, First: next + 1}.Record()}}
-			ack, err := s.Append(ctx, client.Batch{Records: trim, Match: &next, Skip: uint32(min(first-next-1, s2.MaxSkip))})
-			must(b, err)
-			next = ack.End.SeqNum
-		}
-		for range 20_000 / 500 {
-			_, err := s.Append(ctx, client.Batch{Records: slices.Repeat([]client.Record{client.Bytes(make([]byte, 1000))}, 500)})
-			must(b, err)
-		}
-		undo, began := printed(b, u.call(true, "To undo this", "stream", "delete", name)), time.Now()
-		u.run(true, "20000 records", undo...)
-		took := time.Since(began)
-		if got := u.records(r.client(u.server), client.DefaultBasin, valueOf(undo, "--to")); len(got) != 20_000 || got[0].SeqNum != first {
-			b.Fatalf("%d records are recovered", len(got))
-		}
-		return took
-	}
-	for i := 0; b.Loop(); i++ {
-		plain, late := recoverFrom(fmt.Sprint("plain", i), 0), recoverFrom(fmt.Sprint("late", i), 50_000_000)
-		b.ReportMetric(late.Seconds(), "s/recovery")
-		b.ReportMetric(float64(late)/float64(plain), "times-from-0")
-	}
 }
 
 func TestMistakesAreUndoneAfterAMinute(t *testing.T) {

@@ -213,13 +213,10 @@ func distant(l *launch) {
 	})))
 }
 
-// timeTakeover returns how long a new server needs until it serves. With a kill, the time counts from the restart.
-func (d *deploys) timeTakeover(killed bool) time.Duration {
+// timeTakeover returns how long a new server needs until it serves.
+func (d *deploys) timeTakeover() time.Duration {
 	defer d.net.open(metastoreLost, "")()
 	n := d.spare()[0]
-	if killed {
-		d.strikesRestorer.Store(new(func(n *node) { d.die(n, starKilled) }))
-	}
 	var began time.Time
 	d.launch(n, func(l *launch) { distant(l); began = time.Now() })
 	d.awaitReady(n)
@@ -245,49 +242,14 @@ func TestRestartsDoNotSlowATakeover(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		return withAServer(l, func(d *deploys) {
-			plain := d.timeTakeover(false)
+			plain := d.timeTakeover()
 			d.restart(30)
-			took := d.timeTakeover(false)
+			took := d.timeTakeover()
 			if t.Logf("a takeover takes %v, and %v after restarts", plain, took); took > plain*5/4 {
 				t.Error("restarts slow it")
 			}
 		})
 	})
-}
-
-// BenchmarkTakeover reports simulated time, with production's dials and a bucket at the distance of S3.
-func BenchmarkTakeover(b *testing.B) {
-	for name, measure := range map[string]func(*testing.B, *deploys){
-		"a hanging LIST": func(b *testing.B, d *deploys) {
-			pause, _ := d.pauseAfter(listsGenerations, 2)
-			b.ReportMetric(pause.Seconds(), "s-between-acks")
-		},
-		"killed and restarted": func(b *testing.B, d *deploys) { compare(b, d.timeTakeover(false), d.timeTakeover(true)) },
-		"after 100 restarts": func(b *testing.B, d *deploys) {
-			plain := d.timeTakeover(false)
-			d.restart(100)
-			compare(b, plain, d.timeTakeover(false))
-		},
-	} {
-		b.Run(name, func(b *testing.B) { inBubble(b, func(d *deploys) { measure(b, d) }) })
-	}
-}
-
-func compare(b *testing.B, plain, other time.Duration) {
-	b.ReportMetric(plain.Seconds(), "s-plain")
-	b.ReportMetric(other.Seconds(), "s")
-	b.ReportMetric(other.Seconds()/plain.Seconds(), "times-plain")
-}
-
-// inBubble runs a benchmark as a test, since package synctest takes nothing else.
-func inBubble(b *testing.B, measure func(*deploys)) {
-	test := testing.InternalTest{Name: b.Name(), F: func(t *testing.T) {
-		bubble(t, oneBucket, func(l Life) Report { return withAServer(l, measure) })
-	}}
-	if !testing.RunTests(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{test}) {
-		b.Fail()
-	}
-	b.ReportMetric(0, "ns/op")
 }
 
 func TestAStartOutlastsThreeDenials(t *testing.T) {

@@ -45,28 +45,6 @@ func TestRecordsPassPlainProxiesUnchanged(t *testing.T) {
 	}
 }
 
-// BenchmarkDirectSession times nova stream append without a proxy. Each release is its own client and server.
-func BenchmarkDirectSession(b *testing.B) {
-	for _, release := range []struct {
-		name string
-		nova novabin.Binary
-	}{{"0.10", novabin.Release(b, novabin.Workers)}, {"current", novabin.Current(b)}} {
-		f, server := plainServer(b)
-		must(b, server.Start(release.nova))
-		p := commandProducer{release.nova, server.URL, f.Client(time.Minute, server)}
-		p.create(b, "s")
-		for _, lines := range []int{1, 200_000} {
-			text := numberedLines(0, lines)
-			b.Run(fmt.Sprintf("lines=%d/release=%s", lines, release.name), func(b *testing.B) {
-				for b.Loop() {
-					p.append(b, "s", strings.NewReader(text))
-				}
-			})
-		}
-		server.Stop()
-	}
-}
-
 // plainServer prepares a nova serve with its defaults.
 func plainServer(tb testing.TB) (*fleet.Fleet, *fleet.Process) {
 	dir, err := os.MkdirTemp("", "plain") // The path of a socket is bounded.

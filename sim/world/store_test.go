@@ -356,25 +356,3 @@ func TestBodiesAgainstStrings(t *testing.T) {
 		}
 	})
 }
-
-func BenchmarkApply(b *testing.B) {
-	w := newWorld(world.Dialect{})
-	keys := make([]string, 1000)
-	for i := range keys {
-		keys[i] = "due/denorm/0001/star~" + strings.Repeat("0", 10) + string(rune('a'+i%26)) + strings.Repeat("x", i/26)
-		op := core.Txn(core.Put(keys[i], "v"))
-		w.Apply(&op, now(0))
-	}
-	b.ReportAllocs()
-	i := 0
-	for b.Loop() {
-		k := keys[i%len(keys)]
-		i++
-		r, _ := w.Meta.Lookup(k)
-		del := core.Txn(core.If(r.Version), core.Del(k))
-		w.Apply(&del, now(0))
-		ins := core.Txn(core.IfMissing(k), core.Put(k, "v"))
-		w.Apply(&ins, now(0))
-		w.Changes = w.Changes[:0]
-	}
-}

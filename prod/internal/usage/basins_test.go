@@ -146,10 +146,3 @@ func TestALargeClusterIsMeasuredRarely(t *testing.T) {
 		}
 	})
 }
-
-func BenchmarkCountAppend(b *testing.B) {
-	var m Meter
-	for b.Loop() {
-		m.CountAppend("nova-default", 100, 30*time.Millisecond)
-	}
-}
