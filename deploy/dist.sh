@@ -9,10 +9,11 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 
-build() { # OS/ARCH, file, tags
-	CGO_ENABLED=${CGO_ENABLED:-0} GOOS=${1%/*} GOARCH=${1#*/} "${GO:-go}" build -trimpath="${TRIMPATH:-true}" -tags "$3" \
-		-ldflags "-s -w -X nova/prod/daemon.version=$version" -o "$2" ./cmd/nova
-}
+build() ( # OS/ARCH, file, tags
+	export CGO_ENABLED=${CGO_ENABLED:-0} GOOS=${1%/*} GOARCH=${1#*/}
+	deploy/licenses.sh "${2%/*}/licenses" -tags "$3" ./cmd/nova
+	"${GO:-go}" build -trimpath="${TRIMPATH:-true}" -tags "$3" -ldflags "-s -w -X nova/prod/daemon.version=$version" -o "$2" ./cmd/nova
+)
 
 archives=()
 for platform in "$@"; do
@@ -22,7 +23,7 @@ for platform in "$@"; do
 	build "$platform" "$stage/$name/nova-server" server
 	cp -R LICENSE ./*.md docs deploy "$stage/$name"
 	find cmd core faults internal prod scenarios sim -name README.md | tar -cf - -T - | tar -C "$stage/$name" -xf - # The manual links to them.
-	rm "$stage/$name/deploy/dist.sh"
+	rm "$stage/$name"/deploy/{dist,licenses}.sh
 	tar -C "$stage" -czf "$out/$name.tar.gz" "$name"
 	archives+=("$name.tar.gz")
 done

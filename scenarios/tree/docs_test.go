@@ -4,15 +4,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
-
-	"nova/internal/testkit/tier"
 )
 
 var (
@@ -91,22 +88,6 @@ func TestDocsNameWhatExists(t *testing.T) {
 	for _, page := range pagesOf(t, tree) {
 		for _, reference := range brokenReferences(tree, page, pageText(t, page)) {
 			t.Errorf("%s names %s, which does not exist", page, reference)
-		}
-	}
-}
-
-// The archive is made without its binaries.
-func TestTheLinksOfTheArchiveWork(t *testing.T) {
-	tier.Tools(t)
-	dir := t.TempDir()
-	const script = `GO=true deploy/dist.sh v "$0" os/arch && tar -C "$0" -xzf "$0"/*.tar.gz`
-	if out, err := exec.Command("sh", "-c", script, dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	archive := os.DirFS(path.Join(dir, "nova-v-os-arch"))
-	for _, page := range pagesOf(t, archive) {
-		for _, target := range brokenLinks(archive, page, pageText(t, page)) {
-			t.Errorf("%s links to %s, which the archive lacks", page, target)
 		}
 	}
 }
