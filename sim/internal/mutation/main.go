@@ -17,21 +17,10 @@
 // or an endless loop kills it. A survivor changes behaviour if any of its runs differs in any effect,
 // time, stored value or answer.
 //
-// With -sample 3, of 4,968 places, 13 mutants were not reached, 5 changed no run, and 13 survived. Its
-// seeds had no themes or trials. The sample was not used to develop the checks that it measured, and
-// takes about 15 CPU minutes. By a model's reading, no survivor loses, repeats or misorders a record:
-// they change when or where work is done, or how many requests it takes. -only core/plan/ repeats a
-// part.
+// A sample takes about 15 CPU minutes. -only core/plan/ repeats a part. Do not measure checks with the
+// sample on which they were developed.
 //
-// go run ./sim/internal/mutation -host -sample 31 -mutants 60 -seeds 30 -each 8 draws 60 mutants of the
-// gate, ingest, readahead, streams and front. Before any test was written for the sample, their tests
-// and the seeds killed 51, or 85 %; 7 survived, and 2 were not reached.
-//
-// A model that had read the core and none of its checks wrote twelve harmful bugs into its newest code.
-// Seeds 0 to 119 killed ten (novasim mutants --dir DIR --from 0 --seeds 120).
-//
-// Seeds 0 to 1,999, with the 109 targeted reruns of --cover, execute 96.6 % of the statements of
-// core/{duty,protocol,plan,serve,admin}, and every one that deletes an object or a ref:
+// To see which statements the seeds execute:
 //
 //	go build -cover -coverpkg=./cmd/novasim,./core/duty,./core/protocol,./core/plan,./core/serve,./core/admin -o bin/novasim ./cmd/novasim
 //	mkdir -p bin/cover && GOCOVERDIR=bin/cover bin/novasim run --seeds 0..2000 --all --cover

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -47,7 +48,8 @@ type round struct {
 	mu  sync.Mutex // guards Results, their file and out
 }
 
-// soak is make soak. It runs the jobs that are left, and then those that have failed. After a whole round it begins another.
+// soak is make soak. It runs the jobs that are left, and then those that have not passed. Once all have
+// passed, the next start begins another round.
 func soak(args []string, out io.Writer) error {
 	r, only := &round{out: out}, regexp.MustCompile("")
 	flags := flag.NewFlagSet("soak", flag.ContinueOnError)
@@ -66,7 +68,8 @@ func soak(args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	due := slices.Concat(r.with(jobs, left), r.with(jobs, failed))
+	retried := r.with(jobs, failed, notRun)
+	due := slices.Concat(r.with(jobs, left), retried)
 	switch {
 	case only.String() != "":
 		due = slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return !only.MatchString(j.command) })
@@ -80,8 +83,19 @@ func soak(args []string, out io.Writer) error {
 		due = jobs
 	}
 	began := time.Now()
-	err = r.runJobs(due, func() bool { return *limit == 0 || time.Since(began) < *limit })
+	mayStart := func() bool { return *limit == 0 || time.Since(began) < *limit }
+	err = r.runJobs(due, mayStart)
+	// A job that keeps failing holds the round open, and must not keep the others from judging new commits.
+	heldOpen := len(r.with(retried, failed, notRun)) > 0 && len(r.with(jobs, left)) == 0
+	if err == nil && heldOpen && only.String() == "" {
+		err = r.runJobs(r.passedOnOtherCommits(jobs), mayStart)
+	}
 	return errors.Join(err, r.summarize(jobs))
+}
+
+func currentCommit() string {
+	commit, _ := exec.Command("git", "describe", "--always", "--dirty").Output() // An archive has none.
+	return strings.TrimSpace(string(commit))
 }
 
 func lockFolder(dir string) (*os.File, error) {
@@ -140,9 +154,21 @@ func (r *round) save() error {
 	return os.Rename(r.file()+".new", r.file())
 }
 
-// with returns the jobs that have an outcome.
-func (r *round) with(jobs []job, o outcome) []job {
-	return slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return r.Results[j.command].Outcome != o })
+// with returns the jobs that have one of the outcomes.
+func (r *round) with(jobs []job, outcomes ...outcome) []job {
+	return slices.DeleteFunc(slices.Clone(jobs), func(j job) bool { return !slices.Contains(outcomes, r.Results[j.command].Outcome) })
+}
+
+// oldestFirst sorts jobs by the time of their last run.
+func (r *round) oldestFirst(jobs []job) []job {
+	slices.SortStableFunc(jobs, func(a, b job) int { return r.Results[a.command].Began.Compare(r.Results[b.command].Began) })
+	return jobs
+}
+
+// passedOnOtherCommits returns those jobs in an order by which short starts reach each in turn.
+func (r *round) passedOnOtherCommits(jobs []job) []job {
+	current := currentCommit()
+	return r.oldestFirst(slices.DeleteFunc(r.with(jobs, passed), func(j job) bool { return r.Results[j.command].Commit == current }))
 }
 
 // runJobs runs one job that waits for real servers at a time. Beside it, one that computes gets the idle processor time.
@@ -176,8 +202,7 @@ func (r *round) runJob(j job) error {
 	if err != nil {
 		return err
 	}
-	commit, _ := exec.Command("git", "describe", "--always", "--dirty").Output() // An archive has none.
-	res := result{Outcome: passed, Began: time.Now(), Commit: strings.TrimSpace(string(commit))}
+	res := result{Outcome: passed, Began: time.Now(), Commit: currentCommit()}
 	cmd := exec.Command("sh", "-c", j.command)
 	if j.computes {
 		cmd = exec.Command("nice", "-n", "19", "sh", "-c", j.command)
@@ -201,7 +226,7 @@ func (r *round) runJob(j job) error {
 	return errors.Join(err, r.save())
 }
 
-// summarize prints the state of the round. Its error has the commands of the jobs that have failed.
+// summarize prints the state of the round. Its error has the commands of the jobs that have failed or skipped a test.
 func (r *round) summarize(jobs []job) error {
 	list := func(o outcome) (text string) {
 		for _, j := range r.with(jobs, o) {
@@ -215,11 +240,29 @@ func (r *round) summarize(jobs []job) error {
 	if count(left) > 0 {
 		text += " Run make soak again to continue."
 	}
+	_, err := fmt.Fprintln(r.out, text+r.countByCommit(r.with(jobs, passed)))
+	if count(failed) > 0 {
+		err = errors.Join(err, errors.New("jobs have FAILED. To repeat:"+list(failed)))
+	}
 	if count(notRun) > 0 {
-		text += "\nNot run, because a test was skipped:" + list(notRun)
+		err = errors.Join(err, errors.New("jobs have skipped a test. Provide what their output asks for, and run make soak again:"+list(notRun)))
 	}
-	if _, err := fmt.Fprintln(r.out, text); err != nil || count(failed) == 0 {
-		return err
+	return err
+}
+
+// countByCommit returns a line for each commit on which some of the jobs have passed.
+func (r *round) countByCommit(jobs []job) (text string) {
+	var commits []string
+	counts := map[string]int{}
+	for _, j := range r.oldestFirst(jobs) {
+		commit := cmp.Or(r.Results[j.command].Commit, "an unknown commit")
+		if counts[commit] == 0 {
+			commits = append(commits, commit)
+		}
+		counts[commit]++
 	}
-	return errors.New("jobs have FAILED. To repeat:" + list(failed))
+	for _, commit := range commits {
+		text += fmt.Sprintf("\n  %d passed on %s", counts[commit], commit)
+	}
+	return text
 }

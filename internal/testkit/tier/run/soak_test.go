@@ -17,41 +17,68 @@ func inModule(t *testing.T, table, tests string) {
 	}
 }
 
+// expectStart runs make soak, whose jobs note their names in the file ran.
+func expectStart(t *testing.T, wantRan, wantSaid string, args ...string) {
+	t.Helper()
+	writeFile(t, "ran", "")
+	var said strings.Builder
+	if err := soak(args, &said); err != nil {
+		said.WriteString("error: " + err.Error())
+	}
+	ran, err := os.ReadFile("ran")
+	failsRightly := strings.Contains(said.String(), "error: ") == strings.Contains(wantSaid, "error: ")
+	if err != nil || string(ran) != wantRan || !strings.Contains(said.String(), wantSaid) || !failsRightly {
+		t.Fatalf("ran %q (%v), want %q and %q in:\n%s", ran, err, wantRan, wantSaid, &said)
+	}
+}
+
+func writeFile(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(name, []byte(text), 0o755); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestARoundContinuesWhereItHasStopped(t *testing.T) {
 	inModule(t, `
 		waits 2 printf {slice} >>ran
 		waits 1 printf k >>ran; cp .nova/soak/round.json killed.json
 		waits 1 printf f >>ran; test -e mended
-		waits 1 printf s >>ran; echo '--- SKIP: TestX'`, "")
-	start := func(wantRan, wantSaid string, args ...string) {
-		t.Helper()
-		if err := os.WriteFile("ran", nil, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		var said strings.Builder
-		if err := soak(args, &said); err != nil {
-			said.WriteString("error: " + err.Error())
-		}
-		ran, err := os.ReadFile("ran")
-		failsRightly := strings.Contains(said.String(), "error: ") == strings.HasPrefix(wantSaid, "error: ")
-		if err != nil || string(ran) != wantRan || !strings.Contains(said.String(), wantSaid) || !failsRightly {
-			t.Fatalf("ran %q (%v), want %q and %q in:\n%s", ran, err, wantRan, wantSaid, &said)
-		}
-	}
+		waits 1 printf s >>ran; test -e installed || echo '--- SKIP: TestX'`, "")
 	const failure = "error: jobs have FAILED. To repeat:\n  printf f >>ran; test -e mended #"
-	start("", "0 passed, 0 failed, 0 not run, 5 left", "-for=-1s")
-	start("01kfs", failure)
+	expectStart(t, "", "0 passed, 0 failed, 0 not run, 5 left", "-for=-1s")
+	expectStart(t, "01kfs", failure)
 	if err := os.Rename("killed.json", ".nova/soak/round.json"); err != nil { // A kill during the third job leaves this.
 		t.Fatal(err)
 	}
-	start("kfs", failure)
-	start("1", failure, "-only=printf 1")
-	start("", "error: no job matches", "-only=other")
-	if err := os.Mkdir("mended", 0o755); err != nil {
-		t.Fatal(err)
-	}
-	start("f", "4 passed, 0 failed, 1 not run, 0 left.\nNot run, because a test was skipped:\n  printf s")
-	start("01kfs", "0 left")
+	expectStart(t, "kfs", failure)
+	expectStart(t, "1", failure, "-only=printf 1")
+	expectStart(t, "", "error: no job matches", "-only=other")
+	writeFile(t, "mended", "")
+	expectStart(t, "fs", "error: jobs have skipped a test. Provide what their output asks for, and run make soak again:\n  printf s")
+	writeFile(t, "installed", "")
+	expectStart(t, "s", "5 passed, 0 failed, 0 not run, 0 left.")
+	expectStart(t, "01kfs", "0 left")
+}
+
+func TestAFailingJobDoesNotKeepTheOthersFromNewCommits(t *testing.T) {
+	inModule(t, `
+		waits 2 printf {slice} >>ran
+		waits 1 printf f >>ran; test -e mended`, "")
+	programs := t.TempDir()
+	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
+	writeFile(t, programs+"/git", "#!/bin/sh\ncat commit")
+
+	writeFile(t, "commit", "first")
+	expectStart(t, "01f", "2 passed on first\nerror: ")
+	expectStart(t, "f", "2 passed on first\nerror: ")
+	writeFile(t, "commit", "second")
+	expectStart(t, "0", "1 passed on first\n  1 passed on second\nerror: ", "-only=printf 0")
+	writeFile(t, "commit", "third")
+	expectStart(t, "f10", "2 passed on third\nerror: ")
+	writeFile(t, "commit", "fourth")
+	writeFile(t, "mended", "")
+	expectStart(t, "f", "0 left.\n  2 passed on third\n  1 passed on fourth\n")
 }
 
 func TestARoundFindsItsTests(t *testing.T) {
