@@ -30,7 +30,7 @@ var tableRows = []struct{ work, unit, label string }{
 	{"steady", puts, "the same, PUTs a second"},
 	{"burst", p50, "one client for a second, p50 ms"},
 	{"onestream", perSecond, "64 clients on one stream, a second"},
-	{"peak", perSecond, "peak appends a second"},
+	{"peak", perSecond, "appends a second in a short burst"},
 	{"session", processor, "one session, µs a record of 1 KB"},
 	{"bulk", megabytes, "bulk append, MB/s"},
 	{"creates", perSecond, "creates a second"},
@@ -38,7 +38,7 @@ var tableRows = []struct{ work, unit, label string }{
 	{"tails", processor, "a tail, µs"},
 	{"last", processor, "the last record, µs"},
 	{"fanout", p50, "1,000 followers of one stream, p50 ms"},
-	{"coldsmall", elapsed, "1,000 single appends read after a restart, ms"},
+	{"coldsmall", elapsed, "single appends (1,000 for each 3 s of -sample) read after a restart, ms"},
 	{"coldbulk", megabytes, "bulk read after a restart, MB/s"},
 	{"memory", mebibytes, "peak memory, MiB"},
 }

@@ -14,7 +14,8 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// reader follows "Run it in production" of README.md. Only the paths, the addresses and the dials are its own.
+// reader follows "Run it in production" of README.md, and the manual's moves between its setups. Only the
+// paths, the addresses and the dials are its own.
 type reader struct {
 	*rig
 	stores *fleet.Fleet
@@ -22,24 +23,33 @@ type reader struct {
 	load   *fleet.Load
 
 	makeToken, copy, finish, scrub string
-	serve                          [3]string
+	fresh                          [3]string // starts a new cluster in each setup
+	serve                          [3]string // starts one that began on a disk
+}
+
+// commandsOf returns the arguments of the commands with flags in a section of the manual.
+func commandsOf(t *testing.T, file, heading string, count int) (lines []string) {
+	page, err := os.ReadFile("../../" + file)
+	must(t, err)
+	_, section, _ := strings.Cut(string(page), "## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	for _, found := range regexp.MustCompile("(?:bin/|`)nova ([^`#\n]* --[^`#\n]*)").FindAllStringSubmatch(section, -1) {
+		lines = append(lines, found[1])
+	}
+	if len(lines) != count {
+		t.Fatalf("%q in %s has other commands than this test: %q", heading, file, lines)
+	}
+	return lines
 }
 
 func newReader(t *testing.T, postgres bool) *reader {
-	page, err := os.ReadFile("../../README.md")
-	must(t, err)
-	_, section, _ := strings.Cut(string(page), "## Run it in production")
-	section, _, _ = strings.Cut(section, "\n## ")
-	var lines []string
-	for _, found := range regexp.MustCompile("bin/nova ([^`#\n]*)").FindAllStringSubmatch(section, -1) {
-		lines = append(lines, found[1])
-	}
-	if len(lines) != 7 {
-		t.Fatalf("the steps have other commands than this test: %q", lines)
-	}
+	setups := commandsOf(t, "README.md", "Run it in production", 5)
+	toBucket := commandsOf(t, "docs/serve.md", "Moving to a bucket", 3)
+	toPostgres := commandsOf(t, "docs/servers.md", "Moving to another metastore", 1)
+	const tokens = " --tokens tokens"
 	r := &reader{
-		rig: newRig(t), makeToken: lines[0], copy: lines[2], finish: lines[4], scrub: lines[6],
-		serve: [3]string{lines[1], lines[3], lines[5]},
+		rig: newRig(t), makeToken: setups[0], copy: toBucket[0], finish: toBucket[2], scrub: setups[4],
+		fresh: [3]string(setups[1:4]), serve: [3]string{setups[1], toBucket[1] + tokens, toPostgres[0] + tokens},
 	}
 	r.stores = fleet.Start(t, r.nova, fleet.Config{NoInit: true, Postgres: postgres, Buckets: []string{"my-streams"}})
 	token, err := r.Command(r.nova, r.args(r.makeToken)...).Output()
@@ -136,8 +146,7 @@ func TestAServerThatBeginsInABucketIsRestored(t *testing.T) {
 func TestARestoreSaysHowToGiveTheBucket(t *testing.T) {
 	tier.Processes(t)
 	r := newReader(t, false)
-	plain := strings.Replace(r.serve[1], "local=s3://", "", 1)
-	r.step(plain).Stop()
+	r.step(r.fresh[1]).Stop()
 	r.paste(true, "has everything", "backup copy --data data --to s3://nova-standard/copy")
 	r.paste(true, "has everything", "backup copy --data data --to "+r.path("copy"))
 	must(t, os.RemoveAll(r.path("data")))
@@ -152,14 +161,17 @@ func TestPostgresEndsEachOrderOfTheReadmesSteps(t *testing.T) {
 	for first := range 3 {
 		t.Run(fmt.Sprint("from step ", first+1), func(t *testing.T) {
 			r := newReader(t, true)
+			last := r.fresh[2]
 			switch first {
 			case 0:
 				r.firstTwoSteps()
+				last = r.serve[2]
 			case 1:
-				r.step(r.serve[1]).Stop()
+				r.step(r.fresh[1]).Stop()
+				last += " --restore"
 			}
-			r.step(r.serve[2])
-			r.step(r.serve[2]) // on the second machine
+			r.step(last)
+			r.step(last) // on the second machine
 		})
 	}
 }
