@@ -15,7 +15,7 @@ import (
 const BOM = "\ufeff"
 
 var (
-	// ErrTooLong refuses a line that is longer than Options.MaxBytes.
+	// ErrTooLong refuses a line that is longer than Options.MaxBytes. The next call of Next skips its rest.
 	ErrTooLong = errors.New("the line is too long")
 	// ErrUTF16 refuses text in UTF-16.
 	ErrUTF16 = errors.New("the text looks like UTF-16: save it as UTF-8, or convert it with iconv -f UTF-16 -t UTF-8")
@@ -39,6 +39,7 @@ type Reader struct {
 	options Options
 	number  int
 	utf16   bool
+	midLine bool // the rest of a line that was too long is unread
 }
 
 // NewReader returns a reader of lines.
@@ -65,6 +66,9 @@ func isPadding(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' }
 // Ready reports whether Next can return a line without waiting.
 func (r *Reader) Ready() bool {
 	arrived, _ := r.from.Peek(r.from.Buffered())
+	if r.midLine {
+		_, arrived, _ = bytes.Cut(arrived, []byte("\n"))
+	}
 	if !r.options.Raw {
 		arrived = bytes.TrimLeftFunc(arrived, isPadding)
 	}
@@ -91,11 +95,19 @@ func (r *Reader) Next() ([]byte, error) {
 }
 
 func (r *Reader) line() (line []byte, _ error) {
+	for r.midLine {
+		_, err := r.from.ReadSlice('\n')
+		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+			return nil, err
+		}
+		r.midLine = err != nil
+	}
 	for {
 		part, err := r.from.ReadSlice('\n')
 		line = append(line, part...)
 		switch {
 		case r.options.MaxBytes > 0 && len(line) > r.options.MaxBytes:
+			r.midLine = err != nil
 			return nil, ErrTooLong
 		case err == nil:
 			return line[:len(line)-1], nil

@@ -42,3 +42,18 @@ func TestABlankLineIsNotReady(t *testing.T) {
 		}
 	}
 }
+
+// The line ends before, at and after the end of the buffer in which it becomes too long.
+func TestTheRestOfALongLineIsSkipped(t *testing.T) {
+	for _, size := range []int{5000, 8190, 8191, 8192, 8193, 50_000} {
+		for _, end := range []string{"\n", "\r\n", "\r"} {
+			long := strings.Repeat("x", size)
+			r := NewReader(strings.NewReader(long+end+"b"+end+long), Options{Raw: end == "\n", MaxBytes: 4999})
+			for i, want := range []error{ErrTooLong, nil, ErrTooLong, io.EOF} {
+				if line, err := r.Next(); !errors.Is(err, want) || r.Number() != i+1 || (err == nil && string(line) != "b") {
+					t.Fatalf("with %d bytes and %q, line %d is %.9q, %v; want line %d, %v", size, end, r.Number(), line, err, i+1, want)
+				}
+			}
+		}
+	}
+}

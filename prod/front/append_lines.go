@@ -50,6 +50,7 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, q request,
 		c.err = err
 	}
 	if c.err != nil {
+		h.logRefusedLine(q.At, c.err)
 		return &s2.LinesError{Err: c.err, Done: c.done, Undecided: c.undecided}
 	}
 	if c.done.Records == 0 {
@@ -67,6 +68,17 @@ func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, q request,
 		s2.LinesAck
 		Warning string `json:"warning,omitempty"`
 	}{c.done, cmp.Or(warning, w.Header().Get(s2.WarningHeader))})
+}
+
+// logRefusedLine reports a line that has ended its body, because log shippers seldom show the answer. It omits
+// the error's message, which can quote the line.
+func (h *handler) logRefusedLine(at Address, err error) {
+	if line, ok := errors.AsType[*s2.RefusedLine](err); ok {
+		h.badLines.Do(func() {
+			h.Log.Warn("a line is too long or malformed, so it and the rest of its request were not appended",
+				"basin", at.Basin, "stream", at.Stream, "line", line.Number, "too_long", line.TooLong)
+		})
+	}
 }
 
 // takeLines gives the lines to an appender, as many at a time as have arrived together. Its waits for

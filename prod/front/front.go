@@ -83,6 +83,7 @@ type handler struct {
 	lateConfig rate.Sometimes // and that S2-Stream-Config is
 	dropping   rate.Sometimes // and that a client may drop a batch
 	strangers  rate.Sometimes // logs that a forwarded request is refused
+	badLines   rate.Sometimes // and that a line is
 	replayed   atomic.Int64   // see replayAll
 }
 
@@ -124,6 +125,7 @@ func newHandler(c Config) *handler {
 		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
 		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),
 		decoders:  make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)),
+		badLines:  rate.Sometimes{First: 10, Interval: time.Minute},
 		dropping:  rate.Sometimes{Interval: logPlaintextEvery},
 		plaintext: rate.Sometimes{Interval: logPlaintextEvery}, lateConfig: rate.Sometimes{Interval: logPlaintextEvery}, strangers: rate.Sometimes{Interval: time.Minute},
 	}

@@ -2,6 +2,7 @@ package front_test
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -65,6 +66,26 @@ func TestRefusedJSONNamesTheRemedy(t *testing.T) {
 	s.does("POST", "/streams/s/records", `{"records":[{"body":1}]}`, 400, "body must be a string")
 	s.does("POST", "/streams/s/records", `{"body":"a"}`, 400, "a batch is")
 	s.does("PATCH", "/streams/s", `{"retention_policy":{"age":"7d"}}`, 400, "seconds")
+}
+
+func TestRefusedLinesAreLoggedWithoutTheirContent(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	s := serve(t, front.Config{Log: slog.New(slog.NewTextHandler(&log, nil))})
+	s.creates("s")
+	for _, size := range []int{1<<20 - 7, 1<<20 + 1} {
+		s.does("POST", "/streams/s/records", fmt.Sprintf("a\n%-*s%*s\nb\n", size/2, "secret", size-size/2, ""), 422, "line 2", usesText...)
+	}
+	const malformed = 50
+	for range malformed {
+		s.does("POST", "/streams/s/records", "{}\r\n\r\n"+`{"secret":1}`, 400, "secret", sendsNDJSON...)
+	}
+	s.Close()
+	got, place := log.String(), "basin="+basin+" stream=s "
+	long, other := strings.Count(got, place+"line=2 too_long=true"), strings.Count(got, place+"line=3 too_long=false")
+	if long != 2 || other == 0 || other > malformed/2 || strings.Contains(got, "secret") {
+		t.Errorf("the log has %.2000s", got)
+	}
 }
 
 func TestTheStreamNamedSlash(t *testing.T) {

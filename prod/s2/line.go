@@ -61,6 +61,21 @@ type copiedCommand struct{ error }
 
 func (c copiedCommand) Unwrap() []error { return []error{c.error, ErrCopiedCommand} }
 
+// RefusedLine is the error of a line that cannot be appended. It wraps an *Error. The caller may skip the line and
+// call Next again.
+type RefusedLine struct {
+	Number  int  // as an editor counts
+	TooLong bool // the line or its record exceeds the size of a record
+	Err     error
+}
+
+func (e *RefusedLine) Error() string { return e.Err.Error() }
+func (e *RefusedLine) Unwrap() error { return e.Err }
+
+func (l *LineReader) refuse(size int, err error) error {
+	return &RefusedLine{Number: l.lines.Number(), TooLong: size > MaxBatchSize, Err: err}
+}
+
 // Next returns the next record, or io.EOF after the last. An empty line of text is
 // a record without a body, and a last line needs no newline.
 func (l *LineReader) Next() (AppendRecord, error) {
@@ -72,12 +87,12 @@ func (l *LineReader) Next() (AppendRecord, error) {
 	if l.media == Text {
 		r.Body = line
 	} else if r, err = l.decodeLine(line); errors.Is(err, ErrCopiedCommand) {
-		return AppendRecord{}, copiedCommand{Errorf(CodeInvalid, "line %d: %v", l.lines.Number(), err)}
+		return AppendRecord{}, l.refuse(len(line), copiedCommand{Errorf(CodeInvalid, "line %d: %v", l.lines.Number(), err)})
 	} else if err != nil {
-		return AppendRecord{}, Errorf(CodeBadJSON, "line %d is not a record: %v", l.lines.Number(), err)
+		return AppendRecord{}, l.refuse(len(line), Errorf(CodeBadJSON, "line %d is not a record: %v", l.lines.Number(), err))
 	}
 	if err := r.check(); err != nil {
-		return AppendRecord{}, Errorf(CodeInvalid, "line %d: %v", l.lines.Number(), err)
+		return AppendRecord{}, l.refuse(max(len(line), r.MeteredSize()), Errorf(CodeInvalid, "line %d: %v", l.lines.Number(), err))
 	}
 	return r, nil
 }
@@ -88,9 +103,9 @@ func (l *LineReader) line() ([]byte, error) {
 	case err == nil || errors.Is(err, io.EOF):
 		return line, err
 	case errors.Is(err, linefile.ErrTooLong):
-		return nil, Errorf(CodeInvalid, "line %d is longer than %d bytes: split it", l.lines.Number(), l.most)
+		return nil, l.refuse(l.most+1, Errorf(CodeInvalid, "line %d is longer than %d bytes: split it", l.lines.Number(), l.most))
 	case errors.Is(err, linefile.ErrUTF16):
-		return nil, Errorf(CodeBadJSON, "%v", err)
+		return nil, l.refuse(0, Errorf(CodeBadJSON, "%v", err))
 	default:
 		return nil, fmt.Errorf("read line %d: %w", l.lines.Number(), err)
 	}
