@@ -162,15 +162,21 @@ func (s *outputSeed) toFile(r *outputRun, isFull bool) {
 	r.lines = strings.TrimPrefix(s.written(), "half\n")
 }
 
-// toCommand counts on a single batch. A signal just after the command's end may have been sent to both.
+// toCommand fails in its first batch, or in none. A signal just after the command's end may have been sent to both.
 func (s *outputSeed) toCommand(r *outputRun) {
 	ending := steptest.Pick(s.Case, "it ends by", "exit 0", "exit 3", "exit 0", "kill -9 $$")
 	r.mayFail = ending != "exit 0" || r.signalAfter < time.Second
 	s.must(os.WriteFile(s.output, nil, 0o600))
-	script := fmt.Sprintf("cat >>'%s'; %s", s.output, ending)
+	limit := steptest.Pick(s.Case, "--limit", 0, 29, 12, 30)
+	script := fmt.Sprintf("{ cat; echo; } >>'%s'; %s", s.output, ending)
 	run := func(before string) {
-		s.await(r, s.server.start(r.ctx, nil, append(r.flags, "--exec", before+script)...))
-		r.lines = s.written()
+		s.await(r, s.server.start(r.ctx, nil, append(r.flags, "--exec", before+script, "--limit", strconv.Itoa(limit))...))
+		for batch := range strings.SplitSeq(s.written(), "\n\n") {
+			if n := strings.Count(batch, "\n") + 1; limit > 0 && n > limit {
+				s.Fatalf("a batch must keep to --limit: it has %d records, want at most %d", n, limit)
+			}
+		}
+		r.lines = strings.ReplaceAll(s.written(), "\n\n", "\n")
 	}
 	if s.Below("it has a child", 2) == 0 {
 		run("")

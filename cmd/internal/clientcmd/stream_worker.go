@@ -1,6 +1,7 @@
 package clientcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,11 +19,11 @@ import (
 type workerFlags struct {
 	prefix, positions, exec string
 	follow, asJSON          *bool
+	limit                   *uint64
 }
 
 // addWorker gives the command read its form without a name.
-func (s *streamCommand) addWorker(read *cobra.Command, follow, asJSON *bool) {
-	w := &workerFlags{follow: follow, asJSON: asJSON}
+func (s *streamCommand) addWorker(read *cobra.Command, w *workerFlags) {
 	f := read.Flags()
 	f.StringVar(&w.prefix, "prefix", "", "instead of NAME: read the new records of all streams whose names begin with this ('': all)")
 	f.StringVar(&w.positions, "positions", "", "with --prefix: `file` that keeps how far each stream has been read")
@@ -39,6 +40,18 @@ CMD runs once for each batch of records from the streams whose names begin
 with P. It gets them on standard input, each with its stream's name, some
 seconds after their append. If it exits with 0, FILE notes the batch as done.
 Otherwise nova exits with 1, and the next run repeats the batch.
+
+A batch has up to 1000 records. --limit N lowers that, and does not limit the
+run. --limit 1 finds a record at which CMD always fails.
+
+A pipeline has only its last program's exit status. To notice every failure,
+also that of a grep without matches, or to limit the time of a batch, write:
+
+  --exec 'bash -o pipefail -c "a | b"'
+  --exec 'timeout --foreground -k 5 60 job'
+
+With --json, CMD also gets trims and fences. Their only header has an empty
+name, so this skips them: jq -c 'select(.headers[0][0] != "")'
 
 Without --exec the records go to standard output. A file gets each at least
 once. Behind a pipe, a program that stops loses what it has read ahead.`
@@ -78,10 +91,13 @@ func (s *streamCommand) work(ctx context.Context, c *cmdio.Call, w *workerFlags)
 	if w.positions == "" {
 		return cli.Usage(c, errors.New("--prefix needs --positions FILE, which keeps how far each stream has been read"))
 	}
-	for _, flag := range []string{"from", "last", "since", "until", "limit"} {
+	for _, flag := range []string{"from", "last", "since", "until"} {
 		if c.Flags().Changed(flag) {
 			return cli.Usage(c, fmt.Errorf("--%s is for a single stream: with --prefix, the positions say which records are read", flag))
 		}
+	}
+	if c.Flags().Changed("limit") && w.exec == "" {
+		return cli.Usage(c, errors.New("--limit is for a single stream, or for the batches of --exec"))
 	}
 	if err := s.chooseBasin(c); err != nil {
 		return err
@@ -132,7 +148,13 @@ func (w *workerFlags) deliver(ctx context.Context, c *cmdio.Call, cl *client.Cli
 		format = jsonLines
 	}
 	if w.exec != "" {
-		command := &workerCommand{ctx: ctx, shell: "/bin/sh", script: w.exec, stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(), format: format}
+		if hidesFailures(w.exec) {
+			cmdio.Warn(c, `--exec has a pipeline: if any program but its last fails, the batch still counts as done. To lose no record, write --exec 'bash -o pipefail -c "a | b"'`)
+		}
+		command := &workerCommand{
+			ctx: ctx, shell: "/bin/sh", script: w.exec, stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(),
+			format: format, getsCommands: *w.asJSON, limit: int(min(cmp.Or(*w.limit, maxBatchRecords), maxBatchRecords)),
+		}
 		stop, err := command.start()
 		if err != nil {
 			return err

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
+	"strings"
 	"syscall"
 	"time"
 
@@ -18,7 +20,7 @@ import (
 const (
 	// fullBatchBytes is the size from which a command's batch takes no further read.
 	fullBatchBytes = 1 << 20
-	// signalSkew is how much later than its command a worker may notice a signal that was sent to both.
+	// signalSkew is how much later than the program at its other end nova may notice a signal that was sent to both.
 	signalSkew = 20 * time.Millisecond
 )
 
@@ -26,16 +28,35 @@ const (
 // in between, the script kills the group, which would otherwise run beside the commands of the next worker.
 const watchdogScript = `while read -r line; do group=$line; done; [ -z "$group" ] || kill -s KILL -- "-$group"`
 
+// notAPipe matches the parts of a shell command in which a | joins no programs.
+var notAPipe = regexp.MustCompile(`(?s)` + strings.Join([]string{
+	`\\.`, `'[^']*'`, `"(\\.|[^"\\])*"`, // quoting
+	`(^|[\s;])#[^\n]*`, // a comment
+	`\|\|`, `>\|`,      // other operators
+	`\$\(\([^)]*\)\)`,           // arithmetic
+	`(\sin\s|;;)\s*[^\s;()]+\)`, // a pattern of case
+}, "|"))
+
+// hidesFailures reports whether a shell command seems to have a pipeline without pipefail. It does not look into
+// quotes or scripts.
+func hidesFailures(script string) bool {
+	setsPipefail := strings.Count(script, "pipefail") > strings.Count(script, "pipefail -c") // That is for an inner shell.
+	return !setsPipefail && strings.Contains(notAPipe.ReplaceAllString(script, ""), "|")
+}
+
 // workerCommand passes a worker's records to the command of --exec, which it runs once for each batch.
 type workerCommand struct {
 	ctx            context.Context
 	shell, script  string
 	stdout, stderr io.Writer
 	format         workerFormat
+	getsCommands   bool // format has trims and fences
+	limit          int  // of the records in a batch
 
 	watchdog io.Writer
 	batch    []byte
 	records  int // in the batch
+	summary  batchSummary
 }
 
 // start fails if no command could run.
@@ -68,13 +89,18 @@ func (w *workerCommand) room() int {
 	if len(w.batch) >= fullBatchBytes {
 		return 0
 	}
-	return maxBatchRecords - w.records
+	return w.limit - w.records
 }
 
 func (w *workerCommand) handle(stream s2.StreamTail, records []s2.SequencedRecord) error {
 	for record := range w.format(stream, records) {
 		w.batch = append(w.batch, record...)
 		w.records++
+	}
+	for i := range records {
+		if _, isCommand := records[i].Command(); !isCommand || w.getsCommands {
+			w.summary.add(stream.Name, records[i].SeqNum, isCommand)
+		}
 	}
 	return nil
 }
@@ -93,9 +119,9 @@ func (w *workerCommand) flush() error {
 	}
 	defer func() { _ = input.Close() }() // Nothing needs it any more.
 	if err := w.run(input); err != nil {
-		return fmt.Errorf("the command of --exec has failed, and the next run repeats its %s: %w", human.Count(w.records, "record"), err)
+		return fmt.Errorf("the command of --exec has failed, and the next run repeats its %s: %w\n%s", human.Count(w.records, "record"), err, &w.summary)
 	}
-	w.batch, w.records = w.batch[:0], 0
+	w.batch, w.records, w.summary = w.batch[:0], 0, batchSummary{}
 	return nil
 }
 
