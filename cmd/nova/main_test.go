@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -12,6 +14,10 @@ import (
 
 	"nova/internal/testkit/tier"
 )
+
+func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
+	return execute(ctx, newRoot(), args, in, out, errs)
+}
 
 // nova runs one command line in this process.
 func nova(t *testing.T, stdin string, args ...string) (code int, out, errs string) {

@@ -23,16 +23,22 @@ import (
 // rebooting is a server with the stream s, in simulated time.
 type rebooting struct {
 	*testing.T
+	ctx      context.Context
 	api      http.Handler
 	listener atomic.Pointer[memstores.Listener] // nil: it is down
 	stop     func()
 }
 
+func newRebooting(ctx context.Context, t *testing.T) *rebooting {
+	r := &rebooting{T: t, ctx: ctx, api: front.New(front.Config{Service: memory.New(client.DefaultBasin)})}
+	r.start()
+	r.run("create s", "").wantExit(0)
+	return r
+}
+
 func withRebooting(t *testing.T, test func(*rebooting)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rebooting{T: t, api: front.New(front.Config{Service: memory.New(client.DefaultBasin)})}
-		r.start()
-		r.run("create s", "").wantExit(0)
+		r := newRebooting(t.Context(), t)
 		test(r)
 		r.stop()
 		time.Sleep(time.Minute) // What the commands have left ends.
@@ -40,7 +46,7 @@ func withRebooting(t *testing.T, test func(*rebooting)) {
 }
 
 func (r *rebooting) start() {
-	ctx, cancel := context.WithCancel(r.Context())
+	ctx, cancel := context.WithCancel(r.ctx)
 	listener := memstores.NewListener(nil)
 	go memstores.Serve(ctx, listener, r.api)
 	r.listener.Store(listener)
@@ -59,18 +65,20 @@ type running struct {
 	t         *testing.T
 	out, errs novabin.Output
 	code      chan int
+	signal    func()
 }
 
 func (r *rebooting) run(line, input string) *running { return r.pipe(line, strings.NewReader(input)) }
 
 func (r *rebooting) pipe(line string, in io.Reader) *running {
-	p := &running{t: r.T, code: make(chan int, 1)}
+	ctx, signal := context.WithCancel(r.ctx)
+	p := &running{t: r.T, code: make(chan int, 1), signal: signal}
 	c := newStream(&streamCommand{Remote: Remote{over: &http.Transport{DialContext: r.dial}}})
 	c.SetArgs(strings.Fields(line))
 	c.SetIn(in)
 	c.SetOut(&p.out)
 	c.SetErr(&p.errs)
-	go func() { p.code <- cli.Execute(r.Context(), c, 1) }()
+	go func() { p.code <- cli.Execute(ctx, c, 1) }()
 	return p
 }
 
