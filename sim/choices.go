@@ -219,12 +219,12 @@ func (d *tapeChoices) drawClockLead() core.Ms {
 
 // RestartAfter draws whether an actor starts again, and when: mostly within 20 ms.
 func (d *tapeChoices) RestartAfter(*Proc) (after core.Ms, yes bool) {
-	if d.strikesByChance(faults.RestartNever) {
+	if d.strikesByChance(faults.RestartNever) && !d.sparesInLull() {
 		d.countFault(faults.RestartNever)
 		return 0, false
 	}
 	after = core.Ms(d.tape.Choose(20))
-	if d.strikesByChance(faults.RestartLater) {
+	if d.strikesByChance(faults.RestartLater) && !d.sparesInLull() {
 		d.countFault(faults.RestartLater)
 		after = core.Ms(d.tape.Choose(int(2 * d.Dials.RequestLife)))
 	}
@@ -240,7 +240,7 @@ func (d *tapeChoices) DelayOf(e *Effect) core.Ms {
 		d.countFault(faults.StoreSlow)
 		return core.Ms(d.tape.Choose(int(d.Dials.Service)))
 	}
-	if !d.strikesByChance(faults.Slow) {
+	if !d.strikesByChance(faults.Slow) || d.sparesInLull() {
 		return 0
 	}
 	d.countFault(faults.Slow)

@@ -70,7 +70,7 @@ func (s *Sim) coincide(e *Effect) core.Ms {
 	if recovers {
 		passes = &s.statePasses[e.crashPoint].afterFailure
 	}
-	if !s.isAimedAt(passes) {
+	if !s.isAimedAt(passes) || (!deletesObjects(e) && s.sparesInLull()) {
 		return 0
 	}
 	if recovers && s.tape.Chance(2, 3) {

@@ -62,6 +62,9 @@ func (c *Count) requests(q RequestKind) *int64 {
 // RequestsOf returns how many requests of a kind were made.
 func (c *Count) RequestsOf(q RequestKind) int64 { return *c.requests(q) }
 
+// Met returns how often a situation has occurred.
+func (c *Count) Met(x Situation) int64 { return *c.situation(x) }
+
 // Records returns how many records stars have acknowledged, and how many auditors have given up as lost.
 func (c *Count) Records() (acknowledged, lost int64) { return c.acked, c.lost }
 
@@ -293,17 +296,18 @@ func (c *Count) String() string {
 type Situation uint8
 
 const (
-	TimesApart   Situation = iota // a client appends a chunk whose records are further apart than clocks may be
-	TimesFall                     // a client appends a chunk that is older than the one before it in the stream
-	FullTxn                       // a transaction has about as many writes as the metastore takes
-	ClockBehind                   // a clock falls behind all others while its process lives
-	TourStruck                    // a tour strikes an effect
-	RequestAimed                  // a request is aimed at a passing state
-	FaultAimed                    // a second fault is
+	TimesApart      Situation = iota // a client appends a chunk whose records are further apart than clocks may be
+	TimesFall                        // a client appends a chunk that is older than the one before it in the stream
+	FullTxn                          // a transaction has about as many writes as the metastore takes
+	ClockBehind                      // a clock falls behind all others while its process lives
+	TourStruck                       // a tour strikes an effect
+	RequestAimed                     // a request is aimed at a passing state
+	FaultAimed                       // a second fault is
+	ReapUnderFaults                  // a reap deletes an object while clients make requests and faults are drawn
 	situations
 )
 
-var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected", "request-aimed", "fault-aimed"}
+var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected", "request-aimed", "fault-aimed", "reap-under-faults"}
 
 func (x Situation) String() string {
 	if x < situations {

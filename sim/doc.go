@@ -29,12 +29,14 @@
 // # The three phases
 //
 //	faulty   clients make requests, and faults strike, until Config.Effects replies were delivered
-//	healed   nobody asks for anything, no fault strikes, and all work must end within a bounded time
+//	healed   nobody asks for anything, auditors crash a few more times, and all work must end within a
+//	         bounded time
 //	still    nothing changes any more, but for the markers that always stand, called clocks: each
 //	         is replaced when it is ripe
 //
 // If no record is acknowledged by the end of the faulty phase, faults are suspended until some are, and
-// the phase goes on.
+// the phase goes on. Most runs with faults end it with a lull: requests and faults become rare, except for
+// faults of the duties that delete, until a reap has deleted an object.
 //
 // # Where a fault strikes
 //
@@ -130,6 +132,7 @@
 //	faultrecords.go, excuses.go   what each fault leaves behind, and what judges accept because of it
 //	gate.go, restores.go     what a run with backups adds to a process, and which runs have them
 //	aim.go, crashpoint.go    faults at one place, and the count of what was cut where
+//	latefaults.go            the lull, and crashes while work drains
 //	themes.go, pairs.go      runs that keep one feature busy; faults that are aimed at other troubles
 //	coincidences.go          requests and second faults that are aimed at passing states
 //	request.go       what clients ask for, as data

@@ -119,6 +119,7 @@ func (s *Sim) applyEffect(e *Effect, admitted core.Ms) core.Reply {
 		s.meetOutage(faults.StoreDown, e, "down "+string(b.Name))
 	}
 	s.meetHarm(e)
+	s.countReap(e)
 	r := s.World.Apply(op, world.When{Now: s.now, Admitted: admitted, Session: e.session, Received: e.received})
 	if s.World.Contract != nil {
 		s.BreakLaw(law.Contract, "%s: %v", p.Name, s.World.Contract)

@@ -23,6 +23,7 @@ type Report struct {
 	FaultsEndedAt core.Ms      // the true time; 0: they never ended
 	Tape          []uint32     // every choice of the run
 	StruckAims    []faults.Aim // aims with which another run is struck as this one was; only if crash points were counted
+	AtTarget      int          // how many faults Config.At has injected
 
 	given Config
 }
@@ -33,7 +34,7 @@ func (s *Sim) report() *Report {
 	if s.objection != nil {
 		objection = &s.objection.breach
 	}
-	return &Report{Seed: s.Seed, Plan: s.Plan, Breach: s.breach, Objection: objection, Count: s.Count, Lines: s.lines, Sum: s.fingerprint, Duration: s.now - s.began, FaultsEndedAt: s.faultsEndedAt, Tape: s.tape.DrawnChoices(), StruckAims: s.struckAims, given: s.given}
+	return &Report{Seed: s.Seed, Plan: s.Plan, Breach: s.breach, Objection: objection, Count: s.Count, Lines: s.lines, Sum: s.fingerprint, Duration: s.now - s.began, FaultsEndedAt: s.faultsEndedAt, Tape: s.tape.DrawnChoices(), StruckAims: s.struckAims, AtTarget: s.injectedAtTarget(), given: s.given}
 }
 
 // Again returns the command that makes the run again.

@@ -33,8 +33,8 @@ var (
 	seedFlag    = flag.Uint64("seed", 0, "the seed to run; -v prints an overview of its run")
 	seedsFlag   = flag.String("seeds", "", "the seeds to run, as A..B: from A up to, not including, B")
 	runsFlag    = flag.Uint64("runs", 0, "how many seeds to run, from -seed on (0: one, if -seed is given; else a few)")
-	effectsFlag = flag.Int("effects", 0, "effects of a run before its faults stop (0: the default)")
-	instantFlag = flag.Bool("instant", false, "end a run where its faults would stop")
+	effectsFlag = flag.Int("effects", 0, "effects of a run before its requests stop (0: the default)")
+	instantFlag = flag.Bool("instant", false, "end a run where its requests would stop")
 	restoreFlag = flag.Bool("restores", false, "lose the metastore, or set it back, several times in each run")
 	bareFlag    = flag.Bool("no-backups", false, "keep no backups in any run")
 	planFlag    = flag.String("plan", "", "the fault plan, instead of the seed's own")
@@ -259,6 +259,7 @@ func TestSeedsReachEverything(t *testing.T) {
 		wg      sync.WaitGroup
 		sum     sim.Count
 		lengths []int64
+		counts  []sim.Count
 		seeds   = make(chan uint64)
 	)
 	for range runtime.GOMAXPROCS(0) {
@@ -269,6 +270,7 @@ func TestSeedsReachEverything(t *testing.T) {
 				r := sim.Run(c)
 				mu.Lock()
 				sum.Add(&r.Count)
+				counts = append(counts, r.Count)
 				lengths = append(lengths, r.Count.Effects)
 				if r.Breach != nil {
 					t.Errorf("seed %d: law %d: %s%s", seed, r.Breach.Law, r.Breach.What, writeRecord(t, c))
@@ -286,6 +288,7 @@ func TestSeedsReachEverything(t *testing.T) {
 		t.Errorf("never: %s", what)
 	}
 	checkCrashPointExcuses(t, &sum)
+	checkDutiesMeetFaults(t, counts)
 	missing := sum.Missing()
 	for what, why := range coverage.KindExcuses {
 		if !slices.Contains(missing, what) && !strings.HasPrefix(why, "rare") {

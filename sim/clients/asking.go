@@ -180,6 +180,10 @@ func (w *Workload) delete(s *sim.Sim) {
 			st = x
 		}
 	}
+	w.deleteStream(s, st)
+}
+
+func (w *Workload) deleteStream(s *sim.Sim, st *streamState) {
 	s.CountRequest(sim.AskDelete)
 	st.deleted = true
 	w.startVerb(s, &verb{kind: sim.AskDelete, stream: st.id})

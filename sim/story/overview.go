@@ -88,12 +88,12 @@ func (o *Overview) Text(r *sim.Report) string {
 
 func seconds(t core.Ms) float64 { return float64(t) / 1000 }
 
-// faultsEnd says when a run's faults ended, if they did.
+// faultsEnd says when a run's faulty phase ended, if it did. Auditors may crash later too.
 func faultsEnd(r *sim.Report) string {
 	if r.FaultsEndedAt == 0 {
 		return ""
 	}
-	return fmt.Sprintf(", with faults in the first %.1f", seconds(r.FaultsEndedAt-sim.Epoch))
+	return fmt.Sprintf(", with requests in the first %.1f", seconds(r.FaultsEndedAt-sim.Epoch))
 }
 
 // tally counts things by name. It holds no zero.

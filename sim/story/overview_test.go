@@ -40,7 +40,7 @@ func TestOverviewCountsEvents(t *testing.T) {
 	r.Count.Effects, r.Count.Duties[keys.Reap] = 40, 2
 	r.Count.LawChecks[1], r.Count.LawChecks[3] = 5, 6
 	const want = `seed 7: every invariant holds
-  run        40 effects in 9.5 simulated seconds, with faults in the first 2.0
+  run        40 effects in 9.5 simulated seconds, with requests in the first 2.0
   started    3 processes: 2 star, 1 auditor
   asked      1 request: 1 append
   injected   7 faults: 2 slow, 1 dropped, 1 flaky, 1 jump, 2 others
