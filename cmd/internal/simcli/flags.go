@@ -34,11 +34,11 @@ type simFlags struct {
 func (s *simFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&s.plan, "plan", "", "the fault plan, instead of the seed's own; commas or blanks between the kinds")
 	f.StringVar(&s.at, "at", "", `also inject a crash at a row of the crash table ("put-before-commit"), or a boundary of faults/boundaries/list.txt, optionally with @ROLE, and with =before, =after or =silent, or with another fault: =pause, =slow, =late, =lost-reply, =refusal or =jump (=every-pause: each time, not only the first, the second, the fourth, the eighth …)`)
-	f.IntVar(&s.effects, "effects", 0, "effects of a run before its faults stop (0: drawn)")
+	f.IntVar(&s.effects, "effects", 0, "effects of a run before its requests stop, and all faults but a few crashes of auditors (0: drawn)")
 	f.BoolVar(&s.restores, "restores", false, "lose the metastore or set it back several times in every run")
 	f.BoolVar(&s.bare, "no-backups", false, "keep no backups in any run, so that no delete waits for one")
 	f.BoolVar(&s.noGuard, "no-guard", false, "judge by the invariants alone, without the auditors' guard")
-	f.BoolVar(&s.instant, "instant", false, "end a run where its faults would stop: only immediate violations are found")
+	f.BoolVar(&s.instant, "instant", false, "end a run where its requests would stop: only immediate violations are found")
 }
 
 // maxEffects is the most effects that a run may have: it would take a day. A record refuses more,

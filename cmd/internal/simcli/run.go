@@ -34,6 +34,7 @@ crash table. If one fails, it prints the violation, and commands to repeat and s
 
 It exits with 1 on a violation. With 100 seeds or more under their own plans, it also
 does so if an invariant was never checked, a fault never injected, or a duty never ran.
+With --at it does so if no seed has injected that fault.
 
 With --cover it repeats runs that passed a crash point at which no process has crashed,
 and injects the crash there. It exits with 1 if anything without an exemption remains
@@ -127,6 +128,9 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 	took := func(c sim.Config, r *sim.Report) {
 		reached.Add(r)
 		result.totals.Add(story.TotalsOf(r))
+		if c.At == cfg.At { // The extra runs of --cover have other targets.
+			result.atTarget += r.AtTarget
+		}
 		var path string
 		if r.Breach != nil {
 			path, failed = o.reportViolation(out, c, r)
@@ -173,6 +177,12 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 	}
 	if err := ctx.Err(); err != nil {
 		return errors.New("interrupted")
+	}
+	if cfg.At != (faults.Aim{}) && result.atTarget == 0 && result.broken == 0 {
+		if _, err := io.WriteString(out, o.missedTarget(&cfg, &result)); err != nil {
+			return err
+		}
+		return cli.Exit(1)
 	}
 	if cfg.Cover {
 		result.gaps = o.gaps(&cfg, &result)

@@ -20,6 +20,7 @@ type rangeResult struct {
 	shown    sim.Config  // the first of them, or else the last run
 	report   *sim.Report // of shown
 	record   string      // the path of its record; "": none
+	atTarget int         // faults that --at has injected
 	gaps     []string    // what the runs must reach, and have not
 }
 
@@ -74,6 +75,17 @@ func (o *simRun) summary(cfg *sim.Config, r *rangeResult) (text string) {
 		text += "\nProcesses crashed at every crash point that these runs must reach. --counters accounts for the others.\n"
 	}
 	return text + fmt.Sprintf("\n%s\nNext, try other seeds: %s\n", r.reached.CrashTable(), o.runCommand(cfg, r.to, r.to+seeds))
+}
+
+// missedTarget ends the output for a range in which --at has injected nothing. It advises more seeds, of full length.
+func (o *simRun) missedTarget(cfg *sim.Config, r *rangeResult) (text string) {
+	if o.terse {
+		text = fmt.Sprintf("missed: %s\n", cfg.At)
+	}
+	longer, seeds := *cfg, r.to-r.from
+	longer.Effects, longer.Instant = 0, false
+	return text + fmt.Sprintf("FAIL: no invariant was violated, but %s never injected the fault at %s.\nMore seeds or effects may reach it: %s\n",
+		human.Count(seeds, "seed"), cfg.At, o.runCommand(&longer, r.from, r.from+max(4*seeds, coverage.RunsForEveryLaw)))
 }
 
 // runCommand is the command that runs other seeds in the same way.

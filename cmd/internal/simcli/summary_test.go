@@ -1,6 +1,7 @@
 package simcli
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -67,5 +68,30 @@ func TestTooFewSeedsFailToCover(t *testing.T) {
 	got := (&simRun{cover: true}).summary(&sim.Config{}, &rangeResult{to: 10, gaps: []string{"duty reap"}})
 	if !strings.HasPrefix(got, "FAIL: ") || !strings.Contains(got, "duty reap") || !strings.HasSuffix(got, ": nova sim run --seeds 0..1000 --cover\n") {
 		t.Error(got)
+	}
+}
+
+func TestATargetThatIsNeverReachedFails(t *testing.T) {
+	const short = "sim run --seeds 7 --effects 20 --instant "
+	for _, target := range []string{"delete-before-resolve", "duty.reapDelete:delete=lost-reply"} {
+		records := t.TempDir()
+		code, out, _ := nova(t, "", append(strings.Fields(short), "--at", target, "--record", records)...)
+		want := "FAIL: no invariant was violated, but 1 seed never injected the fault at " + target +
+			".\nMore seeds or effects may reach it: nova sim run --seeds 7..107 --at " + target + "\n"
+		if files, _ := os.ReadDir(records); code != 1 || out != want || len(files) > 0 {
+			t.Errorf("exit %d, %d records:\n%s", code, len(files), out)
+		}
+	}
+	const run, reached = "sim run --seeds 7 --effects 1000 --instant ", "serve.rightReadHead:get@star=refusal"
+	for command, want := range map[string]int{
+		short + "--plan at=delete-before-resolve":                        0, // repeats a failure, perhaps after its fix
+		"sim replay 7 --effects 20 --instant --at delete-before-resolve": 0,
+		run + "--plan none --at " + reached:                              0,
+		run + "--plan at=delete-before-resolve --at " + reached:          0,
+		run + "--at delete-before-resolve --plan at=" + reached:          1,
+	} {
+		if code, out, errs := nova(t, "", strings.Fields(command)...); code != want {
+			t.Errorf("%s: exit %d, want %d:\n%.500s%s", command, code, want, out, errs)
+		}
 	}
 }
