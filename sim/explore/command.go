@@ -103,11 +103,7 @@ func (c *Command) worlds() ([]*SmallWorld, error) {
 	for _, name := range c.Worlds {
 		w := FindWorld(name)
 		if w == nil {
-			var known []string
-			for _, w := range Worlds() {
-				known = append(known, w.Name)
-			}
-			return nil, fmt.Errorf("there is no bounded model %q, only %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("there is no bounded model %q: --list prints their names", name)
 		}
 		out = append(out, w)
 	}

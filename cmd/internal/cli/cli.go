@@ -33,7 +33,7 @@ func Execute(ctx context.Context, root *cobra.Command, failure int) int {
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return Usage(c, err) })
 	tolerate(root)
-	err := root.ExecuteContext(ctx)
+	c, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return 0
 	}
@@ -41,6 +41,9 @@ func Execute(ctx context.Context, root *cobra.Command, failure int) int {
 		return int(code)
 	}
 	printError(root, err)
+	if hint := hintFor(c, err); hint != "" {
+		root.PrintErrln(hint)
+	}
 	if usage, ok := errors.AsType[usageError](err); ok {
 		root.PrintErrln("See: " + usage.command + " --help")
 		return 2
@@ -64,6 +67,7 @@ func Fail(c *cobra.Command, err error) error {
 type usageError struct {
 	command string
 	err     error
+	ofArgs  bool // the positional arguments are wrong
 }
 
 func (e usageError) Error() string { return e.err.Error() }
@@ -71,14 +75,14 @@ func (e usageError) Unwrap() error { return e.err }
 
 // Usage marks an error of a command's flags or arguments.
 func Usage(c interface{ CommandPath() string }, err error) error {
-	return usageError{c.CommandPath(), err}
+	return usageError{command: c.CommandPath(), err: err}
 }
 
 // Args makes a failed check of positional arguments a usage error.
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(c *cobra.Command, given []string) error {
 		if err := check(c, given); err != nil {
-			return Usage(c, err)
+			return usageError{command: c.CommandPath(), err: err, ofArgs: true}
 		}
 		return nil
 	}

@@ -59,10 +59,13 @@ once. Behind a pipe, a program that stops loses what it has read ahead.`
 	isWorker := func() bool { return f.Changed("prefix") || f.Changed("positions") || f.Changed("exec") }
 	oneName, readOne := read.Args, read.RunE
 	read.Args = func(c *cobra.Command, given []string) error {
-		if isWorker() {
-			return cli.Args(checkWorkerArgs)(c, given)
+		if !isWorker() {
+			return oneName(c, given)
 		}
-		return oneName(c, given)
+		if err := checkWorkerArgs(c, given); err != nil { // cli.Args would show the form with a name.
+			return cli.Usage(c, err)
+		}
+		return nil
 	}
 	read.RunE = func(c *cobra.Command, given []string) error {
 		if isWorker() {

@@ -35,7 +35,7 @@ a model's number of states differs from the recorded one.`,
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
 			out := c.OutOrStdout()
 			if !list && len(o.Worlds) == 0 && !all && !standalone {
-				return cli.Usage(c, errors.New("nothing was searched: give --all, or --world with some of "+strings.Join(explore.Names(), ", ")))
+				return cli.Usage(c, errors.New("nothing was searched: give --all, or --world with some of the names that --list prints"))
 			}
 			if list {
 				_, _ = fmt.Fprintln(out, strings.Join(explore.Names(), "\n"))
