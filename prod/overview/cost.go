@@ -29,6 +29,17 @@ func (u *Usage) price(given *Prices) {
 	u.PutPrice, u.GetPrice, u.MonthlyCost = p.Put, p.Get, p.monthly(u.Requests)
 }
 
+// costKnownAfter is when the minute over which a process measures its rates no longer includes its start.
+const costKnownAfter = 2 * minute
+
 func (u *Usage) costLine() string {
-	return fmt.Sprintf("$%.2f a month for requests at this rate, at $%g for 1,000 PUTs or LISTs and $%g for 1,000 GETs", u.MonthlyCost, u.PutPrice, u.GetPrice)
+	prices := fmt.Sprintf("at $%g for 1,000 PUTs or LISTs and $%g for 1,000 GETs", u.PutPrice, u.GetPrice)
+	line := fmt.Sprintf("$%.2f a month for requests at the last minute's rate, %s", u.MonthlyCost, prices)
+	if u.observed < costKnownAfter {
+		line = "not known yet: two minutes after the start, requests are priced " + prices
+	}
+	if u.localDials {
+		line += "; production idles more cheaply than nova dev, which has short timings"
+	}
+	return line
 }

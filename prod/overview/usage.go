@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/internal/remedy"
+	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/internal/tenant"
 	"nova/prod/internal/usage"
@@ -56,7 +57,9 @@ type Usage struct {
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 
-	unbilled bool // the store charges for no request
+	unbilled   bool    // the store charges for no request
+	observed   core.Ms // the longest time that a process has measured
+	localDials bool    // the cluster has the short timings of nova dev
 }
 
 // Clients is what the clients of all stars have done in the last minute.
@@ -103,6 +106,7 @@ func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage,
 	u.window = o.Dials.ReadGrace
 	u.price(o.config.Prices)
 	u.unbilled = !o.config.S3.About().Networked
+	u.localDials = o.Dials.RequestLife == daemon.Local().RequestLife
 	if err != nil {
 		return u, err
 	}
@@ -160,6 +164,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 			longest = r
 		}
 	}
+	u.observed = longest.Observed
 	slices.Sort(u.Notes)
 	u.Notes = slices.Compact(u.Notes) // All processes see the same.
 	u.Tenants = tenant.Busiest(u.Tenants)
@@ -272,7 +277,7 @@ func (u *Usage) lines(metastore string) []usageLine {
 	switch {
 	case u.Reports == 0:
 		growth = "not known: no process has reported yet"
-		s3, cost = growth, growth
+		s3 = growth
 	case u.Growth > 0:
 		if growth = Bytes(u.Growth*3600).String() + " an hour"; u.FullIn > 0 {
 			growth += fmt.Sprintf("; at this rate too full for appends (%d%%) in %s", core.RefuseAppends, Span(u.FullIn))

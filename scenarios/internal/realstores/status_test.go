@@ -61,7 +61,7 @@ func TestStatusTellsUsage(t *testing.T) {
 	}
 	var text strings.Builder
 	b.must(s.Print(&text))
-	for _, want := range []string{"etcd holds", ", compacted", "PUT ", "a month for requests", "cannot use its --tokens", "line 2 is broken"} {
+	for _, want := range []string{"etcd holds", ", compacted", "PUT ", "at $0.005 for 1,000 PUTs", "cannot use its --tokens", "line 2 is broken"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("the status lacks %q:\n%s", want, &text)
 		}
