@@ -30,10 +30,20 @@ func Action(work Work) func(*cobra.Command, []string) error {
 		if err != nil {
 			return err
 		}
+		if c.Target.Source("data") == target.Implied {
+			c.PrintErrln("nova: using the nova dev that runs in", c.Target.Dir)
+		}
 		if err := confirmVariables(c); err != nil {
 			return err
 		}
 		return c.WithAdvice(work(c.Context(), c, given))
+	}
+}
+
+// SuggestData helps a user whose command has asked the default etcd in vain.
+func (c *Call) SuggestData() {
+	if !c.Target.NamesCluster() {
+		c.PrintErrln("nova: no flag names a cluster, so the default --etcd was asked. For a nova serve or nova dev, give its --data")
 	}
 }
 

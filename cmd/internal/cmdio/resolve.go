@@ -47,9 +47,12 @@ func Resolve(c *cobra.Command) (*Call, error) {
 	return &Call{Command: c, Target: t, advised: needsOfAll(c.Root())}, err
 }
 
-// settingsIn reads the directory of a nova serve, or of a copy.
+// settingsIn reads the directory of a nova serve, of a running nova dev, or of a copy.
 func settingsIn(dir string, n target.Needs) (map[string]string, error) {
 	settings, err := datadir.ReadSettings(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		settings, err = datadir.ReadDevSettings(dir)
+	}
 	switch isCopy := errors.Is(err, fs.ErrNotExist) && datadir.HoldsCopy(dir); {
 	case isCopy && n.Copy:
 		settings = map[string]string{target.ObjectsDir: dir, "standard-bucket": dirstore.Name, "express-bucket": dirstore.Name}
@@ -57,7 +60,7 @@ func settingsIn(dir string, n target.Needs) (map[string]string, error) {
 		return nil, fmt.Errorf("%s is a copy, on which no server runs. To check it, run nova verify --data %s. "+
 			"To restore it, which ends it as a copy, run nova serve --data %[2]s --restore", dir, remedy.ShellWord(dir))
 	case errors.Is(err, fs.ErrPermission):
-		return nil, fmt.Errorf("%w: run the command as the user of nova serve", err)
+		return nil, fmt.Errorf("%w: run the command as the user of nova serve or nova dev", err)
 	case err != nil:
 		return nil, err
 	}

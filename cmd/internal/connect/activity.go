@@ -18,7 +18,7 @@ func (c *ClusterFlags) Activity(ctx context.Context, cmd *cmdio.Call) mirror.Act
 	var active bool
 	var err error
 	switch {
-	case cmd.Target.Dir != "":
+	case cmd.Target.Dir != "" && !cmd.Target.IsDev():
 		active, err = datadir.IsRunning(cmd.Target.Dir)
 	case c.Postgres.URL != "":
 		active, err = c.Postgres.isInUse(ctx)

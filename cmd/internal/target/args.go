@@ -46,6 +46,8 @@ func (t Target) passesOn(flag string, to Needs) bool {
 		return false
 	case t.Kind == Server && t.Dir != "": // The directory has the rest.
 		return flag == "data"
+	case source == Implied: // If that nova dev stops, the advice must not lead to another cluster.
+		return flag == "data"
 	default:
 		return source == Typed || source == Variable && slices.Contains(places, flag)
 	}

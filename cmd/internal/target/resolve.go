@@ -15,7 +15,7 @@ import (
 // Sources are all that can say where a cluster is. The maps are by flag.
 type Sources struct {
 	Typed, Variables map[string]string
-	// Directory reads the settings of a nova serve. Its error is fs.ErrNotExist for any other directory.
+	// Directory reads the settings of a nova serve, or of a running nova dev. Its error is fs.ErrNotExist for any other directory.
 	Directory func(dir string) (map[string]string, error)
 }
 
@@ -39,6 +39,11 @@ func Resolve(s Sources, n Needs) (Target, error) {
 	if n.Kind == Other {
 		return t, nil
 	}
+	if n.Kind != Server && n.Has("data") && !t.NamesCluster() {
+		if settings, err := s.Directory(DevDir); err == nil && settings[DevAccessKey] != "" {
+			t.offer("data", Setting{DevDir, Implied})
+		}
+	}
 	if err := cmp.Or(t.chooseMetastore(), t.chooseBuckets()); err != nil {
 		return t, err
 	}
@@ -56,6 +61,17 @@ func Resolve(s Sources, n Needs) (Target, error) {
 		t.offer(express, Setting{t.Value(standard), Implied})
 	}
 	return t, nil
+}
+
+// NamesCluster reports whether any flag or variable, even an empty one, says where a cluster is or how it is reached.
+func (t Target) NamesCluster() bool {
+	for flag := range t.Settings {
+		isOfMetastore := strings.HasPrefix(flag, "etcd") || strings.HasPrefix(flag, "postgres")
+		if isOfMetastore || IsOfStore(flag) || slices.Contains(places, flag) || flag == ObjectsDir {
+			return true
+		}
+	}
+	return t.Source("server") == Typed
 }
 
 // offer enters a setting, unless one of at least its rank is there.
@@ -160,7 +176,7 @@ func (t *Target) join(s Sources, n Needs) error {
 		delete(t.Settings, "data")
 		return nil
 	case isUnserved && !n.Offline:
-		return refuse("%s is not the directory of a nova serve", t.given("data"))
+		return refuse("%s is not the directory of a nova serve, or of a running nova dev", t.given("data"))
 	case err != nil && !isUnserved:
 		return err
 	case other != "" && (!isTyped || hasFiles || isUnserved):

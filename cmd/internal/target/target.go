@@ -17,8 +17,8 @@ type Source uint8
 // The sources.
 const (
 	Default   Source = iota
-	Implied          // by --bucket
-	Directory        // the settings of a nova serve
+	Implied          // by --bucket, or by a nova dev in DevDir
+	Directory        // the settings of a nova serve or nova dev
 	Variable
 	Typed
 )
@@ -48,7 +48,12 @@ type Needs struct {
 const (
 	ObjectsDir = "objects-dir" // the files of a server without a bucket
 	ServerURL  = "server-url"  // absent if clients find the server by default
+
+	DevAccessKey, DevSecretKey = "dev-access-key", "dev-secret-key" // of the S3 server inside a nova dev
 )
+
+// DevDir is the default --data of nova dev.
+const DevDir = ".nova/dev"
 
 const standard, express = "standard-bucket", "express-bucket"
 
@@ -62,7 +67,7 @@ type Setting struct {
 type Target struct {
 	Kind     Kind
 	Settings map[string]Setting // by flag; without defaults
-	Dir      string             // of the nova serve that the command is or joins; may be empty
+	Dir      string             // of the server that the command is or joins; may be empty
 }
 
 // Value returns a setting, or "" if it is not given.
@@ -70,6 +75,9 @@ func (t Target) Value(flag string) string { return t.Settings[flag].Value }
 
 // Source says what has given a setting.
 func (t Target) Source(flag string) Source { return t.Settings[flag].Source }
+
+// IsDev reports whether the command joins a running nova dev.
+func (t Target) IsDev() bool { return t.Value(DevAccessKey) != "" }
 
 // rank is the greatest source among some settings. An empty one names nothing.
 func (t Target) rank(flags ...string) (rank Source) {
