@@ -111,7 +111,7 @@ func (e *evidence) learn(s *sent, r *core.Reply) {
 	case op.Kind == core.KTake && ok && op.Key == core.FloorQueue:
 		floor, _ := core.DecodeFloor(r.Val)
 		e.floor = max(e.floor, floor.Rev)
-	case op.Kind == core.KWait: // What was read before a wait is no second look.
+	case op.Kind == core.KWait && e.isOf(keys.Reap): // What was read before a wait is no second look.
 		for _, x := range e.streams {
 			x.forgetRefs()
 		}

@@ -74,18 +74,30 @@ func (f *sourceFooter) take(r *core.Reply, replica int) bool {
 	return false
 }
 
-// partSend sends one part, under a right that is fresh.
+// partSend sends one part, under a right that is fresh. A part without a definite answer is sent
+// again after a wait, because the store replaces a part that has the same number. If an earlier try lands
+// last and changes the part's tag, the store refuses the completion, and the next attempt begins anew.
 type partSend struct {
 	request
 	step     partStep
 	notAfter core.Ms // of the part that was sent last
+	unknowns uint8   // tries without a definite answer
 }
+
+const (
+	// partTries is after how many tries without a definite answer a part fails, and with it the upload.
+	partTries = 3
+	// lateRepeats bounds how often one write is repeated because it came too late. With the default dials so
+	// many repeats outlast the orphan grace, so the bound ends no write that could still be committed in time.
+	lateRepeats = 64
+)
 
 type partStep uint8
 
 const (
 	partConfirmRight partStep = iota
 	partSendBytes
+	partWait
 )
 
 func (m *partSend) run(t core.Turn, e *core.Env, p *Publish, i int) bool {
@@ -110,12 +122,25 @@ func (m *partSend) run(t core.Turn, e *core.Env, p *Publish, i int) bool {
 			if !answered {
 				return false
 			}
-			if cameTooLate(t, &e.Dials, r.Outcome, m.notAfter) {
+			if cameTooLate(t, &e.Dials, r.Outcome, m.notAfter) && m.repeatsLate() {
 				m.step = partConfirmRight
 				continue
 			}
+			if r.Outcome == core.Unknown {
+				p.unsure = true // It may land after the upload has ended, so the intent must stay.
+				m.unknowns++
+				if m.unknowns < partTries {
+					m.step = partWait
+					continue
+				}
+			}
 			p.partSent(i, r)
 			return true
+		case partWait:
+			if _, answered := m.call.Await(t, core.Wait(t.Now+e.Dials.BackoffFirst)); !answered {
+				return false
+			}
+			m.step = partConfirmRight
 		}
 	}
 }
@@ -131,6 +156,13 @@ func cameTooLate(t core.Turn, d *core.Dials, outcome core.Outcome, notAfter core
 	return outcome == core.Refused && t.Now >= notAfter-1000 && d.MustConfirm(notAfter-d.Admission, t.Now)
 }
 
+// repeatsLate counts a write that came too late, and reports whether it is sent again. A store that is slow
+// to refuse every write looks the same, and must not hold the job for ever.
+func (r *request) repeatsLate() bool {
+	r.late++
+	return r.late <= lateRepeats
+}
+
 // part is the operation that sends part i (from 0).
 func (p *Publish) part(i int, notAfter core.Ms) core.Op {
 	part := &p.assembly.Parts[i]
@@ -140,7 +172,7 @@ func (p *Publish) part(i int, notAfter core.Ms) core.Op {
 	return core.UploadPart(p.Durable.Obj, p.upload, i+1, part.Pieces, notAfter)
 }
 
-// partSent takes the answer to a part.
+// partSent takes the last answer to a part.
 func (p *Publish) partSent(i int, r *core.Reply) {
 	switch r.Outcome {
 	case core.OK:
@@ -148,10 +180,7 @@ func (p *Publish) partSent(i int, r *core.Reply) {
 	case core.Damaged, core.OutOfRange:
 		p.Fault, p.Source = SourceDamaged, -1
 		p.failPart(core.Broken)
-	case core.Unknown: // It may land after the abort.
-		p.unsure = true
-		p.failPart(core.Again)
-	default: // Absent: the upload, or a source, is gone. Either way: anew.
+	default: // The store fails, or the upload or a source is gone: the next attempt begins anew.
 		p.failPart(core.Again)
 	}
 }

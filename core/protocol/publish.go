@@ -74,6 +74,7 @@ type Publish struct {
 type request struct {
 	call   core.Call
 	sentAt core.Ms
+	late   uint8 // how often its write came too late
 }
 
 type publishStep uint8
@@ -125,7 +126,7 @@ func (p *Publish) Step(t core.Turn, e *core.Env, o *plan.Output) core.Verdict {
 			if !answered {
 				return core.Working
 			}
-			if cameTooLate(t, &e.Dials, r.Outcome, e.Dials.NotAfter(p.confirmed)) {
+			if cameTooLate(t, &e.Dials, r.Outcome, e.Dials.NotAfter(p.confirmed)) && p.repeatsLate() {
 				p.step = p.confirmThen(publishCreateObject)
 				continue
 			}

@@ -26,6 +26,7 @@ type Judge struct {
 	writes  []law.RowWrite // of one transaction; kept for its memory
 	reads   reads
 	outputs outputs
+	uploads uploads
 	trims   trims
 	late    Stragglers
 
@@ -41,7 +42,7 @@ type Judge struct {
 
 // NewJudge returns a judge of a run whose clients keep this ledger.
 func NewJudge(s *sim.Sim, l *Ledger) *Judge {
-	j := &Judge{law: law.NewJudge(&s.Dials, &s.Stores, s.World.Checksum), ledger: l, sim: s, reads: newReads(), outputs: newOutputs(), late: Stragglers{}}
+	j := &Judge{law: law.NewJudge(&s.Dials, &s.Stores, s.World.Checksum), ledger: l, sim: s, reads: newReads(), outputs: newOutputs(), uploads: uploads{}, late: Stragglers{}}
 	j.foundLost, j.droppedLate = map[string]*sim.FaultRecord{}, map[string]bool{}
 	j.law.ExpectAsks()
 	j.law.ExpectSizes()

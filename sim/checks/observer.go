@@ -29,6 +29,7 @@ func (j *Judge) ReplyDelivered(e *sim.Effect, r *core.Reply) {
 	j.noteLost(e, r)
 	j.reads.replied(e, r)
 	j.outputs.replied(e, r, j.bodies.stood)
+	j.uploads.replied(e, r)
 	for _, o := range j.observers {
 		if o.Replied != nil {
 			o.Replied(e, r)

@@ -57,6 +57,7 @@ func (j *Judge) EffectSent(s *sim.Sim, e *sim.Effect) {
 	j.Budget.Sent(s, e)
 	j.reads.sent(s, e)
 	j.outputs.sent(e)
+	j.uploads.sent(j.sim, e)
 	judgeDropped(s, e)
 	j.tellSent(e)
 	if op := &e.Op; op.Kind == core.KReadRange && strings.HasPrefix(op.Key, "data/") && e.Proc.Role(e.Path) == keys.Reap.String() {
