@@ -35,12 +35,17 @@ func (j *Judge) JudgeMarkers(sent core.Ms, writes []RowWrite) {
 		}
 		due, err := keys.ParseDue(w.Is.Key)
 		switch {
-		case err != nil || due.Sched:
+		case err != nil:
+		case due.Sched:
+			j.judgeIntentDate(sent, &due, w, writes)
 		case due.Queue == keys.Denorm:
 			j.judgeRipened(w)
+			j.judgeBatchDate(sent, w)
 		case due.Queue == keys.Orphan:
 			j.judgeCondemned(sent, w)
-		case w.Was.Rev == 0 && due.Queue != keys.Reap && due.Queue != keys.GC:
+		case due.Queue == keys.Reap || due.Queue == keys.GC:
+			j.judgeReapDate(sent, &due, w, writes)
+		case w.Was.Rev == 0:
 			j.judgeDate(sent, &due, w, writes)
 		}
 	}

@@ -65,6 +65,45 @@ func TestMarkersAreDueAtARealDate(t *testing.T) {
 	}
 }
 
+// Each marker passes at its latest date, and violates invariant 8 a millisecond later.
+func TestMarkersHaveALatestDate(t *testing.T) {
+	const now = core.Ms(100_000_000)
+	d := core.SpecDials()
+	batchKey := keys.DueDenorm(0, "s1", 3, 2)
+	batch := func(birth, ready, missing core.Ms) string {
+		return format.BatchMarker{Birth: birth, Ready: ready, Missing: missing, Crossing: true, Slots: []format.BatchSlot{{Slot: 2}}}.Encode()
+	}
+	postponed := func(birth, missing core.Ms) func(core.Ms) RowWrite {
+		return func(at core.Ms) RowWrite {
+			return RowWrite{Was: stood(batchKey, batch(birth, now, 0)), Is: stood(batchKey, batch(birth, at, missing))}
+		}
+	}
+	intent := func(object keys.Settled) func(core.Ms) RowWrite {
+		return func(at core.Ms) RowWrite { return armed(keys.SchedOrphan(0, at-d.OrphanGrace, object.Key()), "") }
+	}
+	for name, c := range map[string]struct {
+		wait  core.Ms
+		write func(at core.Ms) RowWrite
+	}{
+		"a reap-check": {d.ReadGrace + d.ReapBucket, func(at core.Ms) RowWrite {
+			return armed(keys.DueReap(0, at, oldAt.Key()), format.ReapMarker{}.Encode())
+		}},
+		"a GC marker": {0, func(at core.Ms) RowWrite {
+			return armed(keys.DueGC(0, 1, oldAt.Key()), format.ReapMarker{NotBefore: at}.Encode())
+		}},
+		"a new batch":                     {d.AgeCap[0], func(at core.Ms) RowWrite { return armed(batchKey, batch(at-d.AgeCap[0], at, 0)) }},
+		"the rest of a batch":             {d.AgeCap[0] - d.Linger[0], postponed(now-d.Linger[0], 0)},
+		"an old batch with missing slots": {d.GateRetry, postponed(1, now)},
+		"a new intent":                    {d.OrphanGrace, intent(condemnedAt.Derived())},
+		"a condemned intent":              {d.ReadGrace, intent(condemnedAt)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			checkBreaches(t, markersOf(t, now, c.write(now+c.wait)), "")
+			checkBreaches(t, markersOf(t, now, c.write(now+c.wait+1)), "it must be within")
+		})
+	}
+}
+
 // TestARipenedBatchStaysRipe: a batch marker that was made ripe for a teardown does not go
 // back to its age cap.
 func TestARipenedBatchStaysRipe(t *testing.T) {
