@@ -17,7 +17,8 @@ import (
 	"nova/sim/world"
 )
 
-// mostLossy bounds the lossy restores of a run.
+// mostLossy bounds the lossy restores that meet faults in a run with sim.Options.LossyRestores. In any other
+// run it bounds the backups before which objects are lost.
 const mostLossy = 4
 
 // lossyRestore restores a copy of the buckets from which a slot or a log object is gone, and accepts the
@@ -34,10 +35,14 @@ type lossyRestore struct {
 }
 
 // followLosses notes the objects that the newest backup does not cover. Just before the next backup, it
-// loses one of them in a copy of the buckets.
+// loses one of them in a copy of the buckets. Log objects without a deletion are many, and get a copy of their own.
 func (c *Cluster) followLosses(change *world.Change) {
 	t := &c.trials
-	if !c.Options.LossyRestores || !c.Faulty() || t.lossy == mostLossy || change.Kind != world.ObjectPut {
+	done := t.losses
+	if c.Options.LossyRestores {
+		done = t.lossy
+	}
+	if !c.Faulty() || done == mostLossy || change.Kind != world.ObjectPut {
 		return
 	}
 	object := c.World.Bucket(change.Store).Lookup(change.Key)
@@ -45,65 +50,71 @@ func (c *Cluster) followLosses(change *world.Change) {
 	case strings.HasPrefix(change.Key, keys.SlotsPrefix) && !checks.IsFence(object),
 		strings.HasPrefix(change.Key, keys.LogsPrefix) && logsDeletion(object):
 		t.uncovered = append(t.uncovered, object)
+	case strings.HasPrefix(change.Key, keys.LogsPrefix) && changesIn(object) != nil:
+		t.otherLogs = append(t.otherLogs, object)
 	case strings.HasPrefix(change.Key, keys.ManifestsPrefix) && change.Key > t.manifest && t.uncovered != nil:
-		before := c.World.Clone()
-		before.Bucket(change.Store).Remove(change.Key)
 		random := rand.New(rand.NewPCG(uint64(c.Now()), uint64(c.Count.Effects)))
-		c.tryLoss(before, t.uncovered[random.IntN(len(t.uncovered))])
-		t.uncovered = nil
+		c.tryLoss(change, t.uncovered[random.IntN(len(t.uncovered))], c.Options.LossyRestores)
+		if t.otherLogs != nil {
+			c.tryLoss(change, t.otherLogs[random.IntN(len(t.otherLogs))], false)
+		}
+		t.uncovered, t.otherLogs, t.losses = nil, nil, t.losses+1
 	}
+}
+
+// changesIn returns the changes that a log object holds.
+func changesIn(o *world.Object) (changes []backup.Change) {
+	content, _ := format.Unseal(o.Key, o.Tail(o.Size())) // Restores report an object that does not decode.
+	rows, _ := format.DecodeRows(content)
+	for _, row := range rows {
+		if change, ok := backup.ChangeOf(row); ok {
+			changes = append(changes, change)
+		}
+	}
+	return changes
 }
 
 // logsDeletion reports whether a log object has a stream's tombstone.
 func logsDeletion(o *world.Object) bool {
-	content, _ := format.Unseal(o.Key, o.Tail(o.Size())) // Restores report an object that does not decode.
-	rows, _ := format.DecodeRows(content)
-	return slices.ContainsFunc(rows, func(row core.Row) bool {
-		change, _ := backup.ChangeOf(row)
+	return slices.ContainsFunc(changesIn(o), func(change backup.Change) bool {
 		_, noStream := keys.ParseStream(change.Key)
 		stream, _ := format.DecodeStream(change.Val)
 		return noStream == nil && stream.Deleted
 	})
 }
 
-// tryLoss restores without an object, at first without faults. Nothing proves that the last slots of an
-// open chain existed. But a restore that finds a loss must keep the records of all other slots.
-func (c *Cluster) tryLoss(w *world.World, lost *world.Object) {
+// tryLoss restores the buckets as they were before a manifest, but without an object, and judges the result.
+// A restore that finds a loss may then be repeated under faults.
+func (c *Cluster) tryLoss(manifest *world.Change, lost *world.Object, repeat bool) {
 	if c.FoundBreach() != nil || c.judge == nil || c.chunks.HasLosses() {
 		return
 	}
 	defer c.BeginTrial()()
+	w := c.World.Clone()
+	w.Bucket(manifest.Store).Remove(manifest.Key)
 	w.RestoreAll()
 	w.Meta = world.Meta{}
 	for _, bucket := range w.Buckets() {
 		bucket.Down = false
 		bucket.Remove(lost.Key)
 	}
-	r := &lossyRestore{cluster: c, lost: lost.Key, world: w.Clone(), order: restore.Order{AcceptLoss: true, Quick: true}}
-	when := "a restore without " + lost.Key
-	switch report, v := c.restoreAlone(w, &r.order); {
-	case v != core.Done:
+	left := c.evidenceIn(w.Clone(), lost)
+	if left.isAbsorbed() {
+		return
+	}
+	order, when := restore.Order{AcceptLoss: true, Quick: true}, "a restore without "+lost.Key
+	report, v := c.restoreAlone(w, &order)
+	if v != core.Done {
 		c.BreakLaw(law.Acked, "%s fails while %s: %s", when, report.Phase, report.Why)
-	case report.Losses != nil:
-		c.judge.JudgePast(w, c.ackedOutside(lost), when)
+		return
+	}
+	c.judgeLoss(w, left, &report, when)
+	if repeat && report.Losses != nil {
 		c.trials.lossy++
-		r.name, r.want = fmt.Sprint("lossy-restore-", c.trials.lossy), describeStreams(w)
+		r := &lossyRestore{cluster: c, name: fmt.Sprint("lossy-restore-", c.trials.lossy), lost: lost.Key,
+			world: left.buckets, order: order, want: describeStreams(w)}
 		c.CallAfter(0, func() { c.StartProcess(r) })
 	}
-}
-
-// ackedOutside returns the acknowledged chunks that an object does not hold.
-func (c *Cluster) ackedOutside(o *world.Object) (acked []*checks.Chunk) {
-	var inside []format.Chunk
-	if checks.HoldsRecords(o.Key) {
-		inside = checks.FooterOf(o).Chunks()
-	}
-	for _, s := range c.streams {
-		acked = append(acked, c.chunks.Acked(s.id)...)
-	}
-	return slices.DeleteFunc(acked, func(a *checks.Chunk) bool {
-		return slices.ContainsFunc(inside, func(x format.Chunk) bool { return x.Stream == a.Stream && x.First == a.First })
-	})
 }
 
 // describeStreams gives each live stream with its range, and the records in it that are marked as lost.

@@ -62,10 +62,7 @@ func (m *copier) step() {
 	switch {
 	case m.listed < len(m.listings):
 		if m.listed == 0 {
-			m.acked = nil
-			for _, s := range m.streams {
-				m.acked = append(m.acked, m.chunks.Acked(s.id)...)
-			}
+			m.acked = m.ackedChunks()
 		}
 		m.listings[m.listed] = listAll(m.World, mirror.Prefixes[m.listed])
 		m.listed++
@@ -97,9 +94,9 @@ func listAll(w *world.World, prefix string) (items []core.Item) {
 	return items
 }
 
-// read returns the content of a sealed object of the source, or false if it is gone.
-func (m *copier) read(key string) (string, bool) {
-	for _, b := range m.World.Buckets() {
+// readSealed returns the content of a sealed object, or false if it is gone.
+func readSealed(w *world.World, key string) (string, bool) {
+	for _, b := range w.Buckets() {
 		if o := b.Lookup(key); o != nil {
 			content, err := format.Unseal(key, o.Tail(o.Size()))
 			return content, err == nil
@@ -108,9 +105,9 @@ func (m *copier) read(key string) (string, bool) {
 	return "", false
 }
 
-// eachRow visits the rows of an object of the source, and reports whether it still exists.
-func (m *copier) eachRow(key string, visit ...func(core.Row)) bool {
-	content, exists := m.read(key)
+// eachRow visits the rows of a sealed object, and reports whether it still exists.
+func eachRow(w *world.World, key string, visit ...func(core.Row)) bool {
+	content, exists := readSealed(w, key)
 	rows, _ := format.DecodeRows(content) // Restores report an object that does not decode.
 	for _, row := range rows {
 		for _, f := range visit {
@@ -124,16 +121,16 @@ func (m *copier) eachRow(key string, visit ...func(core.Row)) bool {
 func (m *copier) choose() {
 	chosen, newest, ok := m.listings.Select()
 	for _, item := range m.listings.Meanwhile(chosen) {
-		ok = m.eachRow(item.Key, func(row core.Row) { ok = ok && !mirror.CutsChain([]core.Row{row}) }) && ok
+		ok = eachRow(m.World, item.Key, func(row core.Row) { ok = ok && !mirror.CutsChain([]core.Row{row}) }) && ok
 	}
-	content, _ := m.read(newest.Manifest())
+	content, _ := readSealed(m.World, newest.Manifest())
 	manifest, err := format.DecodeManifest(content)
 	losses, recent := mirror.NewLosses(chosen), mirror.NewRecent(newest)
 	for n := range manifest.Parts {
-		ok = ok && m.eachRow(newest.Part(n), losses.Take, recent.Take)
+		ok = ok && eachRow(m.World, newest.Part(n), losses.Take, recent.Take)
 	}
 	for _, item := range recent.Log(chosen) {
-		ok = ok && m.eachRow(item.Key, recent.TakeChange)
+		ok = ok && eachRow(m.World, item.Key, recent.TakeChange)
 	}
 	if !ok || err != nil {
 		return

@@ -30,10 +30,7 @@ func (c *Cluster) followPast() {
 		*p = past{}
 	case !c.Serves():
 	case p.until == 0 && c.Faulty():
-		*p = past{until: c.Now() + margin, latest: c.Now() + 2*margin, before: c.known()}
-		for _, s := range c.streams {
-			p.acked = append(p.acked, c.chunks.Acked(s.id)...)
-		}
+		*p = past{until: c.Now() + margin, latest: c.Now() + 2*margin, before: c.known(), acked: c.ackedChunks()}
 	case p.until != 0 && p.after == nil && c.Now() > p.latest:
 		p.after = c.known()
 	}

@@ -61,7 +61,7 @@ func (g *gate) flushCounts(logged backup.Instant) bool {
 	d := &g.proc.Env.Dials
 	counts := g.rules.FlushCounts(d, logged)
 	if counts && isOlder(g.listed, logged, min(250, d.RequestLife/32)) {
-		g.cluster.BreakLaw(law.Acked, "the gate of %s acts on a log object of %+v, and last listed the terms at %+v", g.proc.Name, logged, g.listed)
+		g.cluster.BreakLaw(law.Acked, "%s acts on a log object of %+v, and last listed the terms at %+v", g.proc.Name, logged, g.listed)
 	}
 	return counts
 }

@@ -22,7 +22,9 @@ type trials struct {
 	past      past
 	ofDeletes int             // trials so far
 	uncovered []*world.Object // see followLosses
-	lossy     int             // restores so far
+	otherLogs []*world.Object // likewise
+	losses    int             // backups before which objects were lost
+	lossy     int             // restores under faults so far
 }
 
 // tryAfter tries a backup at the last instant at which it is needed: in turn the oldest of the undo window,

@@ -1,0 +1,159 @@
+package restores
+
+import (
+	"slices"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/law"
+	"nova/core/restore"
+	"nova/sim/checks"
+	"nova/sim/world"
+)
+
+// evidence is what the buckets still say after a slot or a log object is lost. It alone decides which losses
+// a restore cannot know of: a judge that asked the restore's report would pass one that reports nothing.
+type evidence struct {
+	buckets  *world.World
+	lost     *world.Object
+	backedUp map[string]string        // the rows of the newest backup
+	logged   map[string]backup.Change // the newest change of each row since
+
+	star        string // of a lost slot; "": a log object is lost
+	epoch, slot uint64
+}
+
+func (c *Cluster) evidenceIn(w *world.World, lost *world.Object) *evidence {
+	e := &evidence{buckets: w, lost: lost, backedUp: map[string]string{}, logged: map[string]backup.Change{}}
+	e.star, e.epoch, e.slot, _ = keys.ParseSlot(lost.Key)
+	newest := c.backups(w).Backups[0]
+	for part := uint32(0); eachRow(w, newest.Part(part), func(row core.Row) { e.backedUp[row.Key] = row.Val }); {
+		part++
+	}
+	var history backup.History
+	for _, item := range listAll(w, keys.LogsPrefix) {
+		if history.Void(item.Key) || item.Key < keys.LogEnd(newest.Generation, newest.Rev) {
+			continue
+		}
+		eachRow(w, item.Key, func(row core.Row) {
+			if change, ok := backup.ChangeOf(row); ok && change.Rev > max(newest.Rev, e.logged[change.Key].Rev) {
+				e.logged[change.Key] = change
+			}
+		})
+	}
+	return e
+}
+
+// value returns the newest value of a row. That of an absent or deleted row does not decode.
+func (e *evidence) value(key string) string {
+	if change, ok := e.logged[key]; ok {
+		return change.Val
+	}
+	return e.backedUp[key]
+}
+
+// isAbsorbed reports whether the backup covers the lost slot after all, as it may if a replica landed late.
+// A restore reads no such slot: the duties and nova verify report its loss.
+func (e *evidence) isAbsorbed() bool {
+	head, err := format.DecodeChainHead(e.backedUp[keys.ChainHead(e.star, e.epoch)])
+	return err == nil && e.slot < head.Checkpoint
+}
+
+// laterSlots returns the replicas of the slots that follow the lost one in its chain.
+func (e *evidence) laterSlots() (slots []*world.Object) {
+	for _, item := range listAll(e.buckets, keys.ChainPrefix(e.star, e.epoch)) {
+		for _, bucket := range e.buckets.Buckets() {
+			if o := bucket.Lookup(item.Key); o != nil && o.Key > e.lost.Key && !checks.IsFence(o) {
+				slots = append(slots, o)
+			}
+		}
+	}
+	return slots
+}
+
+// provesSlot reports whether the lost slot is known to have been committed: by its chain's cut, by a batch
+// marker, or by a slot that a star writes only afterwards. Otherwise it looks like a write that never landed.
+func (e *evidence) provesSlot(shards int) bool {
+	chain, err := format.DecodeChainConst(e.value(keys.ChainConst(e.star, e.epoch)))
+	if err != nil { // Its star is decommissioned.
+		return false
+	}
+	head, err := format.DecodeChainHead(e.value(keys.ChainHead(e.star, e.epoch)))
+	if err == nil && head.State != format.ChainOpen {
+		return e.slot < head.Cut
+	}
+	shard := keys.ShardOfChain(e.star, e.epoch, shards)
+	marker, err := format.DecodeBatchMarker(e.value(keys.DueDenorm(shard, e.star, e.epoch, head.Checkpoint)))
+	if err == nil && e.slot < marker.End() {
+		return true
+	}
+	beyond := keys.Slot(e.star, e.epoch, e.slot+uint64(chain.Pipeline))
+	return slices.ContainsFunc(e.laterSlots(), func(o *world.Object) bool { return o.Key >= beyond })
+}
+
+// judgeLoss requires that a restore keeps all that was acknowledged, but for what went with the lost object,
+// and that it reports this if the buckets prove it.
+func (c *Cluster) judgeLoss(w *world.World, e *evidence, report *restore.Report, when string) {
+	c.Count.Restores.Lossy++
+	var gone []*world.Object
+	switch {
+	case e.star == "":
+	case e.provesSlot(c.Dials.Shards):
+		c.Count.Restores.Proven++
+		gone = []*world.Object{e.lost}
+		if !slices.ContainsFunc(report.OfSlots, func(l restore.SlotLoss) bool { return keys.Slot(l.Star, l.Epoch, l.Slot) == e.lost.Key }) {
+			c.BreakLaw(law.Acked, "%s does not report that slot, although the buckets prove that it was committed", when)
+		}
+	default: // The chain seems to end before the slot.
+		gone = append(e.laterSlots(), e.lost)
+	}
+	c.judge.JudgePast(w, slices.DeleteFunc(c.ackedChunks(), func(a *checks.Chunk) bool {
+		return isInAny(gone, a) && !isSilentGap(&w.Meta, a, report)
+	}), when)
+	c.judgeStreamsAfterLoss(w, e, report, when)
+}
+
+func isInAny(slots []*world.Object, a *checks.Chunk) bool {
+	return slices.ContainsFunc(slots, func(o *world.Object) bool {
+		return slices.ContainsFunc(checks.FooterOf(o).Chunks(), func(x format.Chunk) bool { return x.Stream == a.Stream && x.First == a.First })
+	})
+}
+
+// isSilentGap reports whether a stream goes on after a lost chunk, and the report does not name the stream.
+func isSilentGap(m *world.Meta, a *checks.Chunk, report *restore.Report) bool {
+	row, _ := m.Lookup(keys.Writer(a.Stream))
+	writer, _ := format.DecodeWriter(row.Val) // An absent row is a stream without records.
+	row, _ = m.Lookup(keys.Stream(a.Stream))
+	stream, _ := format.DecodeStream(row.Val)
+	return a.First < writer.End &&
+		!slices.ContainsFunc(report.OfStreams, func(l restore.StreamLoss) bool { return l.Basin == stream.Bucket && l.Stream == stream.Name })
+}
+
+// judgeStreamsAfterLoss judges which streams exist, because JudgePast sees only the live ones. A stream may
+// vanish or return only if the buckets lack its creation or deletion. Its records prove the first, and a later
+// stream of its name the second.
+func (c *Cluster) judgeStreamsAfterLoss(w *world.World, e *evidence, report *restore.Report, when string) {
+	seemsLive := func(s *Stream) bool {
+		stream, err := format.DecodeStream(e.value(keys.Stream(s.id)))
+		return err == nil && !stream.Deleted
+	}
+	for _, s := range c.streams {
+		live, _ := checks.StreamState(&w.Meta, s.id)
+		why := s.removal.wrong(live)
+		if s.name == "" || why == "" {
+			continue
+		}
+		isReplaced := slices.ContainsFunc(c.streams, func(o *Stream) bool { return o != s && o.name == s.name && seemsLive(o) })
+		switch {
+		case live != seemsLive(s), live && isReplaced:
+			c.BreakLaw(law.Acked, "%s: stream %d %s", when, s.id, why)
+		case !live && len(c.chunks.Acked(s.id)) > 0:
+			c.Count.Restores.Proven++
+			if report.Losses == nil {
+				c.BreakLaw(law.Acked, "%s reports no loss, although slots have records of stream %d, which %s", when, s.id, why)
+			}
+		}
+	}
+}
