@@ -78,6 +78,33 @@ func printStack() {
 	fmt.Fprintln(os.Stderr, line)
 }
 `
+	// shrinkFile charges each run of a shrink a fixed time for its effects, so that the result is the same on
+	// every machine.
+	shrinkFile = "sim/story/planted.go"
+	shrinkText = `package story
+
+import (
+	"time"
+
+	"nova/sim"
+	"nova/sim/record"
+	"nova/sim/shrink"
+)
+
+func init() {
+	shrinkWith = func(rec *record.Record, o shrink.Options) (*record.Record, *record.Report, int, error) {
+		var now time.Time
+		scene, last := o.Scene, &sim.Sim{}
+		o.Now = func() time.Time { return now }
+		o.Scene = func(s *sim.Sim) {
+			now = now.Add(time.Millisecond + time.Duration(last.Count.Effects)*10*time.Microsecond)
+			last = s
+			scene(s)
+		}
+		return shrink.Shrink(rec, o)
+	}
+}
+`
 	// stacksVariable lets the simulator print the core's files and functions on each stack that reaches the mark.
 	stacksVariable = "NOVA_PLANTED_STACKS"
 	// markSymbol is the mark's name in the table of functions of a binary that
@@ -124,6 +151,8 @@ func writeOverlay(root, scratch string, texts map[string]string) (string, error)
 	}
 	if _, err := os.Stat(filepath.Join(root, filepath.FromSlash(Simulator))); err != nil {
 		delete(texts, exitFile)
+	} else {
+		texts[shrinkFile] = shrinkText
 	}
 	replace := map[string]string{}
 	for file, text := range texts {

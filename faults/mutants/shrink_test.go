@@ -33,7 +33,7 @@ func TestPlantedShrink(t *testing.T) {
 	if testing.Short() {
 		t.Skip("minutes of the simulator")
 	}
-	o, budget := Options{Only: soon}, 5*time.Minute // Only a bound: a slow machine must not end it early.
+	o, budget := Options{Only: soon}, 5*time.Minute
 	if *shrinkAll > 0 {
 		o.Only, budget = nil, *shrinkAll
 	}

@@ -108,3 +108,37 @@ func TestAStoryHasWhatTheOutcomeDependsOn(t *testing.T) {
 	answer.What, answer.Op, answer.Broke = "give", new(core.Give("star", "")), true
 	wantAll(t, story.Tell(append(all, later, answer), &law.Breach{Law: law.Acked}).Text(), "write lease [serve.rightReadHead]")
 }
+
+// A row is put and logged, and then deleted without a copy for the log.
+func TestAStoryFollowsEveryKindOfRowAndItsCopy(t *testing.T) {
+	for _, row := range []string{
+		keys.Basin("basin-1"), keys.Token("t"), keys.Stream(1), keys.Trim(1), keys.Name("b", "n"), keys.Producer(1), keys.EmptyHint(1),
+		keys.StreamLease(1), keys.StreamCounter(1), keys.Star("s"), keys.Auditor("a"), keys.Decommission("s"), keys.Mint("s", core.Standard),
+		keys.Restored(2), keys.Pause(keys.GC),
+	} {
+		var all []*sim.Event
+		write := func(kind world.ChangeKind, rows ...string) {
+			e := &sim.Event{Proc: "p#1", What: "land", Op: new(core.Txn(core.Del(rows[0]))), Reply: &core.Reply{}}
+			for _, key := range rows {
+				e.Changes = append(e.Changes, world.Change{Kind: kind, Key: key})
+			}
+			all = append(all, e)
+		}
+		write(world.RowPut, row, keys.ChangePrefix+row)
+		write(world.RowDel, keys.ChangePrefix+row)
+		write(world.RowDel, row)
+		write(world.RowPut, keys.Basin("other"), keys.ChangePrefix+keys.Basin("other"))
+		var got []string
+		for _, e := range story.Tell(all, &law.Breach{Law: law.Acked, What: row + " has returned, and its deletion was acknowledged"}).Events {
+			got = append(got, e.Verb+" "+e.Object+": "+e.Why)
+		}
+		name := story.ShortKey(row)
+		if want := []string{
+			"puts " + name + ": the row itself, with a copy for the change log",
+			"removes change/" + name + ": its copy for the change log",
+			"removes " + name + ": the row itself",
+		}; !slices.Equal(got, want) {
+			t.Errorf("the story is %q, want %q", got, want)
+		}
+	}
+}

@@ -47,9 +47,12 @@ func Shrink(out io.Writer, path, into string, budget time.Duration, scene func(*
 	return ShrinkRecord(out, rec, into, budget, scene)
 }
 
+// shrinkWith is a variable so that a build with mutants can count the budget instead of timing it.
+var shrinkWith = shrink.Shrink
+
 // ShrinkRecord is Shrink for a record that has no file.
 func ShrinkRecord(out io.Writer, rec *record.Record, into string, budget time.Duration, scene func(*sim.Sim)) error {
-	small, _, runs, err := shrink.Shrink(rec, shrink.Options{Scene: scene, Budget: budget, Log: out, Now: cputime.Now})
+	small, _, runs, err := shrinkWith(rec, shrink.Options{Scene: scene, Budget: budget, Log: out, Now: cputime.Now})
 	if err != nil {
 		return err
 	}

@@ -57,6 +57,7 @@ func (s *Story) tellChanges(e *sim.Event) (best *Event) {
 		for k := range s.Subjects {
 			if t := s.tellChange(&s.Subjects[k], c); t != nil && (best == nil || t.weight > best.weight) {
 				best = t
+				best.Why += when(isCopied(e, c.Key), ", with a copy for the change log")
 			}
 		}
 	}
@@ -73,6 +74,11 @@ func (s *Story) tellChanges(e *sim.Event) (best *Event) {
 		best.Outcome = e.Text
 	}
 	return best
+}
+
+// isCopied reports whether an event has put the change of a row where a flush finds it. A restore replays no other.
+func isCopied(e *sim.Event, row string) bool {
+	return slices.ContainsFunc(e.Changes, func(c world.Change) bool { return c.Kind == world.RowPut && c.Key == keys.ChangePrefix+row })
 }
 
 // changedName is the short name of the row or object of a change.
@@ -116,6 +122,8 @@ func (s *Story) tellChange(t *Subject, c *world.Change) *Event {
 	switch {
 	case rel == Itself:
 		event.weight, event.Why = 80, cmp.Or(rowSummary(c), "the row itself")
+	case c.Key == keys.ChangePrefix+t.Key:
+		event.weight, event.Why = 70, "its copy for the change log"
 	case put && rel == Names && was != Names:
 		event.weight, event.Why = 75, "a ref names it"
 	case was == Names && (!put || rel != Names):

@@ -3,12 +3,10 @@ package story
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/sim"
-	"nova/sim/world"
 )
 
 // addPremises adds effects on which the outcome depends, although they touch no subject and are not the job's.
@@ -32,9 +30,6 @@ func (s *Story) addPremises(all []*sim.Event, add func(int, *Event)) {
 			return e.Proc == s.lead.last.Proc && e.Role != "host"
 		})
 	}
-	if slices.ContainsFunc(s.lead.effects, func(e *sim.Event) bool { return e.Step == "restore.replayListLog" }) {
-		addLast("the last write that a gate has copied for the change log", copiesChange)
-	}
 	if s.Breach.Law == law.Drains {
 		for _, queue := range s.waitingQueues(all) {
 			addLast("the last search for due markers of "+queue, func(e *sim.Event) bool {
@@ -42,14 +37,6 @@ func (s *Story) addPremises(all []*sim.Event, add func(int, *Event)) {
 			})
 		}
 	}
-}
-
-// copiesChange reports whether an effect has put a change where a flush finds it. A restore replays no other.
-func copiesChange(e *sim.Event) bool {
-	return slices.ContainsFunc(e.Changes, func(c world.Change) bool {
-		key, isCopy := strings.CutPrefix(c.Key, keys.ChangePrefix)
-		return isCopy && key != keys.StampKey && c.Kind == world.RowPut
-	})
 }
 
 // waitingQueues returns the queues of the markers that are subjects, or watch one at the end.

@@ -181,8 +181,12 @@ func heaviestEvents(events []Event, n int) []Event {
 	return by
 }
 
+// keyKinds are the first parts of the keys of rows, slots and settled objects.
+const keyKinds = "auditor|basin|chain|change|counter|damage|data|diary|due|empty|gone|late|lease|mint|name|notice|" +
+	"park|producer|ref|restore|sched|star|stream|token|trim|writer"
+
 var (
-	keyPattern    = regexp.MustCompile(`\b(?:(?:std|exp)-[a-z]/)?(?:data|chain|ref|due|sched|park|stream|writer|trim)/[^\s,:()?]+`)
+	keyPattern    = regexp.MustCompile(`\b(?:(?:std|exp)-[a-z]/)?(?:` + keyKinds + `)/[^\s,:()?]+`)
 	blobPattern   = regexp.MustCompile(`\bblob (\d+)`)
 	streamPattern = regexp.MustCompile(`\bstream (\d+)`)
 	storePattern  = regexp.MustCompile(`^(?:std|exp)-[a-z]/`)
@@ -200,6 +204,11 @@ func findSubjects(all []*sim.Event, b *law.Breach) (ts []Subject) {
 	}
 	for _, k := range keyPattern.FindAllString(b.What, -1) {
 		add(k)
+		kind, rest, _ := strings.Cut(k, "/")
+		isAboutAnother := kind == "change" || kind == "damage" || kind == "late"
+		if other := keyPattern.FindString(rest); isAboutAnother && other != "" {
+			add(other)
+		}
 	}
 	for _, m := range blobPattern.FindAllStringSubmatch(b.What, -1) {
 		blob, err := strconv.ParseUint(m[1], 10, 64)
@@ -216,7 +225,7 @@ func findSubjects(all []*sim.Event, b *law.Breach) (ts []Subject) {
 			}
 		}
 	}
-	if m := streamPattern.FindStringSubmatch(b.What); m != nil && len(ts) == 0 {
+	if m := streamPattern.FindStringSubmatch(b.What); m != nil && !slices.ContainsFunc(ts, func(t Subject) bool { return t.stream != 0 }) {
 		if id, err := strconv.ParseUint(m[1], 10, 64); err == nil {
 			add(fmt.Sprintf("stream/%016x", id))
 		}

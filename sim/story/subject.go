@@ -38,7 +38,7 @@ func NewSubject(key string) Subject {
 	if id, _, err := keys.ParseRef(key); err == nil {
 		s.stream = id
 	}
-	for _, parse := range []func(string) (uint64, error){keys.ParseStream, keys.ParseWriter, keys.ParseTrim, keys.ParseStreamLease} {
+	for _, parse := range []func(string) (uint64, error){keys.ParseStream, keys.ParseWriter, keys.ParseTrim, keys.ParseStreamLease, keys.ParseProducer, keys.ParseEmptyHint} {
 		if id, err := parse(key); err == nil {
 			s.stream = id
 		}
@@ -54,7 +54,7 @@ type Relation uint8
 
 const (
 	Unrelated Relation = iota
-	Governs            // a descriptor, a cursor or a lease on which decisions about the subject depend
+	Governs            // a descriptor, a cursor, a lease or a copy for the change log, on which decisions about the subject depend
 	Watches            // a marker or an intent for the subject or its chain; Watchers says when it really watches
 	Names              // a ref that names the subject
 	Itself
@@ -65,7 +65,11 @@ func (s *Subject) RelationTo(key, val string) (Relation, string) {
 	if key == s.Key {
 		return Itself, "the row"
 	}
-	switch head, _, _ := strings.Cut(key, "/"); head {
+	switch head, rest, _ := strings.Cut(key, "/"); head {
+	case "change":
+		if rel, _ := s.RelationTo(rest, ""); rel != Unrelated {
+			return Governs, "a copy for the change log"
+		}
 	case "ref":
 		id, _, err := keys.ParseRef(key)
 		if err != nil || s.isSettled && id != s.stream {

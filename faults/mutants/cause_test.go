@@ -1,8 +1,7 @@
 package mutants
 
 import (
-	"flag"
-	"math/rand/v2"
+	"bytes"
 	"os"
 	"path"
 	"path/filepath"
@@ -17,32 +16,22 @@ import (
 	"nova/internal/testkit/tier"
 )
 
-var (
-	sampleSeed = flag.Uint64("sample", uint64(time.Now().Unix()/86400), "the seed of the sample of mutants (default: the day's)")
-	sampleSize = flag.Int("sample-size", 60, "how many mutants the sample has")
-)
-
-// Of mutants that nobody has chosen, nine in ten shrink to a hundred choices in the default budget, and as
-// many have a story that names the mutated duty or machine. No story blames another.
-func TestASampleShrinksAndNamesItsCause(t *testing.T) {
+// Nine in ten mutants shrink to a hundred choices in the default budget, which their build counts in runs and
+// effects. Of those that are no known misses, as many still have a story that shows the mutated machine. No story
+// blames another.
+func TestAllShrinkAndShowTheirCause(t *testing.T) {
 	tier.Soak(t)
 	const mostChoices = 100
-	root, all := loadAll(t)
-	kills := readKills(t, filepath.Join(root, "faults", "kills.txt"))
-	asIs, builds, err := buildAll(t.Context(), root, t.TempDir(), all)
-	if err != nil {
-		t.Fatal(err)
-	}
-	sample := slices.DeleteFunc(rand.New(rand.NewPCG(*sampleSeed, 0)).Perm(len(all)), func(i int) bool {
-		return !all[i].killedBySeeds() || !isSelected(all[i]) || testing.Short() && !slices.Contains(soon, all[i].Name)
-	})
-	sample = sample[:min(len(sample), *sampleSize)]
+	c, asIs := buildChecks(t)
+	builds := c.Builds
+	kills, misses := readKills(t, filepath.Join(builds.root, "faults", "kills.txt")), readMisses(t, builds.root)
 	var o Options
 	o.setDefaults()
 	var mu sync.Mutex
-	short, named := 0, 0
-	forSelected(all, func(i int, bug *Planted) {
-		if !slices.Contains(sample, i) {
+	var judged, expected int
+	var long, unnamed []string
+	forSelected(builds.bugs, func(i int, bug *Planted) {
+		if !bug.killedBySeeds() || (testing.Short() && !slices.Contains(soon, bug.Name)) {
 			return
 		}
 		r, _ := o.coreSeed(t.Context(), builds, i, asIs, kills)
@@ -52,31 +41,35 @@ func TestASampleShrinksAndNamesItsCause(t *testing.T) {
 			return
 		}
 		_, isNamed := checkCause(t, builds, i, shrunkFile(builds, i))
-		t.Logf("%s: %d choices; its machine is named: %t", bug.Name, choices, isNamed)
 		mu.Lock()
 		defer mu.Unlock()
-		if choices <= mostChoices {
-			short++
+		judged++
+		if choices > mostChoices {
+			long = append(long, bug.Name)
 		}
-		if isNamed {
-			named++
+		if !misses[bug.Name] {
+			expected++
+			if !isNamed {
+				unnamed = append(unnamed, bug.Name)
+			}
 		}
 	})
-	t.Logf("-sample %d: of %d mutants, %d shrink to %d choices, and %d are named", *sampleSeed, len(sample), short, mostChoices, named)
-	if len(sample) == 0 || 10*min(short, named) < 9*len(sample) {
-		t.Error("both must be nine in ten")
+	t.Logf("%d of %d mutants keep more than %d choices: %v", len(long), judged, mostChoices, long)
+	t.Logf("%d of %d stories no longer show their machine: %v", len(unnamed), expected, unnamed)
+	if judged == 0 || 10*len(long) > judged || 10*len(unnamed) > expected {
+		t.Error("each may be one in ten at most")
 	}
 }
 
 var (
 	markStack     = regexp.MustCompile(`(?m)^planted in: (.*)$`)
 	runsAllDuties = regexp.MustCompile(`^core/duty/(auditor|drain|job)`)
-	lastReceiver  = regexp.MustCompile(`.*\(\*(\w+)\)`)
-	innerCapital  = regexp.MustCompile(`\B[A-Z]`)
-	guiltyJob     = regexp.MustCompile(`(?s)the guilty job .*(the steps of that job:.*)`)
+	// eventSteps matches the step of each event, and the steps of the job's effects. It matches no prose.
+	eventSteps = regexp.MustCompile(`(?m)\[\w+\.\w+\]$|^the steps of that job:(?:\s+\w+\.\w+)+\s`)
+	guiltyJob  = regexp.MustCompile(`(?s)the guilty job .*(the steps of that job:.*)`)
 )
 
-// checkCause replays a record, and reports whether the story names the machine that has run mutant i, or its
+// checkCause replays a record, and reports whether the story shows an effect of the machine that has run mutant i, or of its
 // duty. It fails the test if the story calls another job guilty.
 func checkCause(t *testing.T, builds *Builds, i int, args ...string) (story []byte, isNamed bool) {
 	a, _, err := builds.Wake(t.Context(), i)
@@ -98,11 +91,11 @@ func checkCause(t *testing.T, builds *Builds, i int, args ...string) (story []by
 	if job := guiltyJob.FindSubmatch(story); job != nil && !hasName(job[1]) {
 		t.Errorf("%s: the story blames a job that has not run the mutant:\n%s", builds.bugs[i].Name, job[0])
 	}
-	return story, hasName(story)
+	return story, slices.ContainsFunc(eventSteps.FindAll(story[max(0, bytes.LastIndex(story, []byte(storyStart))):], -1), hasName)
 }
 
 // machineNames returns the steps of the machines on a stack. Those that run all duties, or all parts of a
-// star, count only if there is no other. A machine without steps, such as the gate, has the words of its type.
+// star, count only if there is no other. Code without steps, such as the gate, has no name that an event could show.
 func machineNames(t *testing.T, root, stack string) (steps []string) {
 	for frame := range strings.FieldsSeq(stack) {
 		file, _, _ := strings.Cut(frame, ":")
@@ -121,9 +114,6 @@ func machineNames(t *testing.T, root, stack string) (steps []string) {
 				}
 			}
 		}
-	}
-	if outermost := lastReceiver.FindStringSubmatch(stack); steps == nil && outermost != nil {
-		return []string{strings.ToLower(innerCapital.ReplaceAllString(outermost[1], " $0"))}
 	}
 	return steps
 }
