@@ -148,6 +148,10 @@ func (s *clusterSeed) once(run command) {
 // query runs a command, and then again with faults among its requests.
 func (s *clusterSeed) query(run command) {
 	s.Helper()
+	if s.aim != nil {
+		s.runAimed(run)
+		return
+	}
 	s.once(run)
 	requests := max(s.requests, 1)
 	for range s.below("faults", 4) {
@@ -158,6 +162,10 @@ func (s *clusterSeed) query(run command) {
 // change repeats a command of about so many requests, until no fault has disturbed it.
 func (s *clusterSeed) change(requests int, run command) {
 	s.Helper()
+	if s.aim != nil {
+		s.runAimed(run)
+		return
+	}
 	for range s.below("faults", 4) {
 		s.attempt(s.drawFault(requests), run)
 		if !s.disturbed() {

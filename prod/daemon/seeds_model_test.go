@@ -37,6 +37,7 @@ type clusterSeed struct {
 	fault    commandFault
 	counting bool
 	requests int
+	aim      *requestAim // nil: faults are drawn
 
 	streams   []*seedStream
 	batches   []*seedBatch
