@@ -25,7 +25,7 @@ type job struct {
 	missed   bool             // something that others remove or replace was absent, or another
 	damage   *sim.FaultRecord // the last lost or damaged object, or damaged answer, that it has met
 	replaced []core.Version   // the last rows that it has changed itself
-	intent   core.Version     // the last that it has written
+	intents  map[string]int64 // the revisions that it has written, by key: it rewrites several streams at once
 	claim    string           // the key of the settlement's claim that it has taken, and not released
 	staged   []string         // slots, since it read the footers of a batch
 	expired  uint64           // of a retention pass: the records below were too old as it began
@@ -89,7 +89,7 @@ func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 		j.missed = j.missed || r.Outcome == core.Damaged && e.Met(sim.Damage) == nil
 	case op.Kind == core.KScan && e.Path.Len() == 1 && len(r.Rows) > 0 && isAuditor(e.Proc) && !strings.HasPrefix(op.Key, "auditor/"):
 		clear(*o.lanes(e)) // A drain fills its next page.
-	case op.Kind == core.KGet && op.Key == o.job(e).intent.Key && r.Rev != o.job(e).intent.Rev:
+	case op.Kind == core.KGet && o.job(e).intents[op.Key] != 0 && r.Rev != o.job(e).intents[op.Key]:
 		o.job(e).failed = true // Another attempt has taken its intent.
 	case op.Kind == core.KGet && o.job(e).claim != "" && !strings.HasPrefix(o.row(o.job(e).claim).Val, e.Proc.Env.Process+"/"):
 		o.job(e).failed = true // It has lost its claim, so the row may show another settler's work.
@@ -97,7 +97,10 @@ func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 		j := o.job(e)
 		j.noteClaim(op)
 		if i := slices.IndexFunc(op.Txn, func(w core.Write) bool { return w.Verb == core.VPut && strings.HasPrefix(w.Version.Key, "due/orphan/") }); i >= 0 {
-			j.intent = core.Version{Key: op.Txn[i].Version.Key, Rev: r.Rev}
+			if j.intents == nil {
+				j.intents = map[string]int64{}
+			}
+			j.intents[op.Txn[i].Version.Key] = r.Rev
 		}
 		for _, w := range op.Txn[:min(len(op.Txn), rememberedWrites)] {
 			if o.sim.Dials.SlotsAhead > 0 && strings.HasPrefix(w.Version.Key, "due/denorm/") && compares(op, "lease/settle/") {
