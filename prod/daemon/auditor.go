@@ -99,7 +99,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		o.DeletesPerSecond = min(cmp.Or(cfg.DeletesPerSecond, cfg.RequestsPerSecond), cmp.Or(cfg.RequestsPerSecond, cfg.DeletesPerSecond))
 		if cfg.BytesPerSecond > 0 {
 			o.Bytes = exec.NewBudget(cfg.BytesPerSecond, int(min(cfg.BytesPerSecond, 8<<20)))
-			o.BeginsOutput = beginsOutput
+			o.BeginsOutput = duty.BeginsOutput
 		}
 		o.Stores, o.Meta = c.guardedByClock(o.Meta)
 	})
@@ -151,7 +151,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 }
 
 // planWithin narrows the rewrites of a chain to what a byte budget allows in a quarter of the orphan grace, so
-// that they seldom exceed the budget to finish: see exec.Budget.
+// that they seldom exceed the budget to finish: see exec.Options.BeginsOutput.
 func planWithin(d *core.Dials, bytesPerSecond float64) {
 	if bytesPerSecond <= 0 {
 		return
@@ -159,13 +159,6 @@ func planWithin(d *core.Dials, bytesPerSecond float64) {
 	bytes := bytesPerSecond * float64(d.OrphanGrace/4) / 1000
 	d.MemberWidth = max(1, int(min(bytes/float64(d.OutputCap), float64(d.MemberWidth))))
 	d.StagedBytes = int64(min(max(bytes, float64(d.SizeTrigger)), float64(d.StagedBytes)))
-}
-
-// beginsOutput selects the read of the watermark, which both kinds of rewrite send once before each output.
-func beginsOutput(at core.Path, key string) bool {
-	from, end := keys.TrimsRange()
-	q := keys.Queue(at.Branch(0))
-	return (q == keys.Denorm || q == keys.GC) && from <= key && key < end
 }
 
 // newStaging returns nil if the auditor has no staging file. It works without one, at a higher cost.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
@@ -125,7 +126,7 @@ func TestAnAuditorKeepsDroppedSlotsForADay(t *testing.T) {
 // Spec GC6.
 func TestBothKindsOfRewriteBeginOutputs(t *testing.T) {
 	for q, want := range map[keys.Queue]bool{keys.Denorm: true, keys.GC: true, keys.Retention: false} {
-		if got := beginsOutput(core.Path{}.Then(core.Branch(q)), keys.Trim(1)); got != want {
+		if got := duty.BeginsOutput(core.Path{}.Then(core.Branch(q)), keys.Trim(1)); got != want {
 			t.Errorf("a read of the watermark by %s begins an output: %v", q, got)
 		}
 	}

@@ -96,6 +96,6 @@ func (a *bodyReader) beginDirectRead(run pieceRun, r *replicaReader) {
 // readRun returns the reader of a run. If the body has not paid for so many bytes, because the cache has lost
 // some or the body is read again, later fetches wait for them.
 func (a *bodyReader) readRun(run pieceRun, places []core.Obj) *replicaReader {
-	a.driver.options.Bytes.takeAtOnce(min(run.bytes, -a.body.credit.Add(-run.bytes)))
+	a.driver.bytes.takeAtOnce(min(run.bytes, -a.body.credit.Add(-run.bytes)))
 	return a.driver.readReplicas(a.ctx, places, a.pieces[run.first].Off, run.bytes)
 }

@@ -66,8 +66,8 @@ func (d *Driver) newBoundedStore(name core.Store, s ObjectStore) *boundedStore {
 // payForWrite takes n from a budget for a mutation of a store. It waits for the mutation's turn
 // until the mutation's NotAfter has come. Then the mutation is Refused, and has taken
 // nothing.
-func (d *Driver) payForWrite(ctx context.Context, op *core.Op, b *Budget, n int64) (refusal core.Reply, paid bool) {
-	paid = takeWithin(ctx, b.Wait, n, time.Duration(op.Until-d.options.Now())*time.Millisecond)
+func (d *Driver) payForWrite(ctx context.Context, op *core.Op, take func(context.Context, int64) error, n int64) (refusal core.Reply, paid bool) {
+	paid = takeWithin(ctx, take, n, time.Duration(op.Until-d.options.Now())*time.Millisecond)
 	left := op.Until - d.options.Now()
 	if paid && left > 0 {
 		return core.Reply{}, true

@@ -14,19 +14,13 @@ import (
 // Budget bounds a rate, of bytes or of requests. A budget of requests also learns: when
 // a store asks for fewer (503 SlowDown), the budget sinks to nearly the rate that the
 // store takes, and grows back slowly. A nil Budget bounds nothing.
-//
-// An auditor's budget of bytes is patient: it must not delay an output until the orphan duty condemns it. Once
-// it has been busy for a quarter of its patience, or owes as much, no further output begins. After all of it, the
-// unfinished ones fetch without waiting, for as long again. The next outputs begin when that debt is paid.
 type Budget struct {
-	limiter  *rate.Limiter
-	max      rate.Limit
-	burst    int           // at most
-	patience time.Duration // 0: it always makes its callers wait
-	waiter   gate          // only one caller waits for the limiter: a new limit holds for all others at once
+	limiter *rate.Limiter
+	max     rate.Limit
+	burst   int  // at most
+	waiter  gate // only one caller waits for the limiter: a new limit holds for all others at once
 
 	mu          sync.Mutex
-	busySince   time.Time // see busyFor
 	changedAt   time.Time // when the limit changed last
 	loweredAt   time.Time // when the limit was lowered last
 	windowStart time.Time // when windowCount began
@@ -62,45 +56,6 @@ func NewBudget(perSecond float64, burst int) *Budget {
 // debt, which the next caller waits out: so a caller whose ctx ends before its turn has
 // taken nothing. Wait fails only if ctx ends, or would end before.
 func (b *Budget) Wait(ctx context.Context, n int64) error {
-	busy := b.busyFor()
-	if b == nil || busy >= 2*b.patience {
-		return b.take(ctx, n)
-	}
-	if !takeWithin(ctx, b.take, n, b.patience-busy) && ctx.Err() == nil {
-		b.takeAtOnce(n)
-	}
-	return ctx.Err()
-}
-
-// busyFor returns how long ago a patient budget was full, or had paid the debt of its outputs.
-func (b *Budget) busyFor() time.Duration {
-	if b == nil || b.patience == 0 {
-		return 0
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	bursts := b.limiter.Tokens() / float64(b.burst)
-	if bursts >= 1 || (bursts >= -1 && time.Since(b.busySince) >= 2*b.patience) { // Checks alone may keep it empty.
-		b.busySince = time.Now()
-	}
-	return time.Since(b.busySince)
-}
-
-// isBehind reports whether a patient budget admits no further output.
-func (b *Budget) isBehind() bool {
-	return b != nil && max(b.busyFor().Seconds(), -b.limiter.Tokens()/b.Rate()) > b.patience.Seconds()/4
-}
-
-// takeWithin reports whether the caller's turn has come in time. A context with a deadline would fail at
-// once where the wait is too long, although the limit can rise.
-func takeWithin(ctx context.Context, take func(context.Context, int64) error, n int64, long time.Duration) bool {
-	turn, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer time.AfterFunc(long, cancel).Stop()
-	return long > 0 && take(turn, n) == nil
-}
-
-func (b *Budget) take(ctx context.Context, n int64) error {
 	if b == nil || n == 0 || b.limiter.Limit() == rate.Inf {
 		return ctx.Err()
 	}
@@ -129,9 +84,17 @@ func (b *Budget) take(ctx context.Context, n int64) error {
 	}
 }
 
+// takeWithin reports whether the caller's turn has come in time. A context with a deadline would fail at
+// once where the wait is too long, although the limit can rise.
+func takeWithin(ctx context.Context, take func(context.Context, int64) error, n int64, long time.Duration) bool {
+	turn, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer time.AfterFunc(long, cancel).Stop()
+	return long > 0 && take(turn, n) == nil
+}
+
 // takeAtOnce takes n from the budget at once, whatever the budget holds.
 func (b *Budget) takeAtOnce(n int64) {
-	b.busyFor() // It may have been full until now.
 	for b != nil && n > 0 {
 		k := min(n, int64(b.limiter.Burst()))
 		b.limiter.ReserveN(time.Now(), int(k))

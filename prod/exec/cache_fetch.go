@@ -131,7 +131,7 @@ func (d *Driver) readSlot(f *rangeFetch, start int64, into []byte) error {
 	if f.store.outages.Load() != f.outages {
 		return errOutage
 	}
-	if err := d.options.Bytes.Wait(d.ctx, int64(len(into))); err != nil {
+	if err := d.bytes.wait(d.ctx, int64(len(into))); err != nil {
 		return err
 	}
 	d.pause(d.ctx)

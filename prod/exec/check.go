@@ -37,7 +37,7 @@ func (d *Driver) compareChecksum(ctx context.Context, store *boundedStore, op *c
 		return err
 	}
 	defer store.fetches.leave()
-	if err := d.options.Bytes.Wait(ctx, op.Len); err != nil {
+	if err := d.bytes.wait(ctx, op.Len); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.fetchTimeout(op.Len))

@@ -22,6 +22,7 @@ type Driver struct {
 	ackBatches *getBatcher // of the reads that acknowledgements wait for
 	stores     map[core.Store]*boundedStore
 	log        *limitedLog
+	bytes      *admission
 
 	scans, txns  gate // of the metastore
 	smallUploads smallUploads
@@ -43,6 +44,7 @@ func New(o Options) (*Driver, error) {
 		return nil, err
 	}
 	d := &Driver{options: o, queues: map[string]*Queue{}, nudge: make(chan struct{}), log: newLimitedLog(o.Log, o.Incidents)}
+	d.bytes = newAdmission(&o)
 	d.nudges = map[core.Branch]chan struct{}{}
 	d.ctx, d.stop = context.WithCancel(context.Background())
 	d.scans, d.txns = make(gate, o.Widths.Scans), make(gate, o.Widths.Txns)
@@ -179,9 +181,9 @@ func (r *machineRun) takeTurn(t core.Turn, first bool, effects *sync.WaitGroup) 
 
 func (r *machineRun) startEffect(e core.Effect, effects *sync.WaitGroup) {
 	o := &r.driver.options
-	if e.Op.Kind == core.KGet && o.BeginsOutput != nil && o.BeginsOutput(e.Path, e.Op.Key) && o.Bytes.isBehind() {
+	if e.Op.Kind == core.KGet && o.BeginsOutput != nil && o.BeginsOutput(e.Path, e.Op.Key) && r.driver.bytes.isBehind() {
 		effects.Go(func() {
-			if sleepAbout(r.ctx, o.Bytes.patience/128) == nil {
+			if sleepAbout(r.ctx, r.driver.bytes.patience/128) == nil {
 				r.startEffect(e, effects)
 				r.driver.flushGets()
 			}

@@ -162,7 +162,7 @@ func (d *Driver) readFooter(ctx context.Context, op *core.Op) core.Reply {
 		footers.keepFooter(op, r)
 	}
 	if isSlot(op.Obj()) {
-		d.options.Bytes.takeAtOnce(int64(len(r.Val)))
+		d.bytes.takeAtOnce(int64(len(r.Val)))
 		if plan.SmallRangeStart(&d.options.Dials, footer) > 0 {
 			footers.noteBulk(op.Obj())
 		}

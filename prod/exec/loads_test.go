@@ -229,7 +229,7 @@ func (l backlog) rewrite(t rapid.TB) {
 		if n := charged(); n < got.bytes || (n > got.bytes*11/10 && l.firstReplica == "") {
 			t.Errorf("%d bytes are fetched, and %d charged", got.bytes, n)
 		}
-	} else if err := budget.take(d.ctx, 1); err != nil || float64(got.bytes) > l.perSecond*(2+time.Since(began).Seconds()) {
+	} else if err := budget.Wait(d.ctx, 1); err != nil || float64(got.bytes) > l.perSecond*(2+time.Since(began).Seconds()) {
 		t.Errorf("%d bytes exceed the budget of %v: %v", got.bytes, time.Since(began), err)
 	}
 }

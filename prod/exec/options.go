@@ -43,7 +43,8 @@ type Options struct {
 	Cache *Cache
 	// Bytes bounds the bytes a second that the process fetches; nil is no bound.
 	Bytes *Budget
-	// BeginsOutput selects a KGet that precedes the intent of each rewrite's output. It makes Bytes patient: see Budget.
+	// BeginsOutput selects a KGet that precedes the intent of each rewrite's output. While Bytes is far behind, that
+	// read waits, and outputs that have begun may exceed Bytes to finish in time.
 	BeginsOutput func(at core.Path, key string) bool
 	// Requests bounds the requests a second to each object store; a store without a budget
 	// has no bound. Give the serving side no budget of the auditor's: when a store asks for
@@ -160,9 +161,6 @@ func (o *Options) checkAndFillDefaults() error {
 	}
 	if o.Incidents == nil {
 		o.Incidents = &Incidents{}
-	}
-	if o.Bytes != nil && o.BeginsOutput != nil {
-		o.Bytes.patience = time.Duration(o.Dials.OrphanGrace/2) * time.Millisecond
 	}
 	o.Widths = o.Widths.withDefaults()
 	return nil

@@ -214,7 +214,7 @@ func (d *Driver) mutate(ctx context.Context, op *core.Op) core.Reply {
 // sendOnce sends a mutation of a store once, unless it isRepeatable. When its NotAfter
 // has come, the mutation is not sent, and is Refused.
 func (d *Driver) sendOnce(ctx context.Context, s *boundedStore, op *core.Op, body *Body) core.Reply {
-	if refusal, paid := d.payForWrite(ctx, op, s.requests, 1); !paid {
+	if refusal, paid := d.payForWrite(ctx, op, s.requests.Wait, 1); !paid {
 		return refusal
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.serviceTime())

@@ -63,10 +63,10 @@ func (d *Driver) sendRewrite(ctx context.Context, s *boundedStore, op *core.Op) 
 	}
 	defer s.rewrites.leave()
 	if resumed { // It now keeps its turn beyond its write lease, or it could starve behind fetches, which keep theirs.
-		if d.options.Bytes.Wait(ctx, body.unpaid) != nil {
+		if d.bytes.wait(ctx, body.unpaid) != nil {
 			return unknown
 		}
-	} else if refusal, paid := d.payForWrite(ctx, op, d.options.Bytes, body.unpaid); !paid {
+	} else if refusal, paid := d.payForWrite(ctx, op, d.bytes.wait, body.unpaid); !paid {
 		return refusal
 	}
 	body.credit.Add(body.unpaid)

@@ -198,7 +198,7 @@ func (d *Driver) fetchBytes(ctx context.Context, store *boundedStore, op *core.O
 		return nil, err
 	}
 	defer connection.Return()
-	if err := d.options.Bytes.Wait(ctx, op.Len); err != nil {
+	if err := d.bytes.wait(ctx, op.Len); err != nil {
 		return nil, err
 	}
 	b := make([]byte, op.Len)

@@ -38,7 +38,7 @@ func (d *Driver) sendOverUplink(ctx context.Context, s *boundedStore, op *core.O
 	case <-ctx.Done():
 		return unknown
 	}
-	if refusal, inTime := d.payForWrite(ctx, op, nil, 0); !inTime {
+	if refusal, inTime := d.payForWrite(ctx, op, (*Budget)(nil).Wait, 0); !inTime {
 		return refusal
 	}
 	if isSmallUpload(u.bytes) {
