@@ -34,8 +34,18 @@ func Running() core.Dials {
 // server has fewer slots to absorb.
 const TakeOverBackupEvery = time.Minute
 
+// AppendLinger is how long a batch waits for others while a slot is being written.
+const AppendLinger = 4 * time.Millisecond
+
+// Rates for each bucket, a second. They are defaults of flags: in a library's configuration, zero is no limit.
+const (
+	ServeSlotPuts = 20   // of slots that are not full; nova star has no limit
+	Deletes       = 1000 // keys
+)
+
 // Sizes, in bytes.
 const (
+	SlotBytes    = 4 << 20   // of records that fill a slot
 	EtcdQuota    = 2 << 30   // etcd's own default
 	FetchCache   = 256 << 20 // an auditor's memory for the slots that rewrites read
 	StagingBytes = 2 << 30   // its file for those that do not fit there
