@@ -327,9 +327,6 @@ func (s *Star) Trimmed(stream uint64) uint64 { return s.recent.Trimmed(stream) }
 // Seek is Session.Seek among the records that the star has acknowledged last; 0: none of them is older.
 func (s *Star) Seek(stream, timestamp uint64) uint64 { return s.recent.Seek(stream, timestamp) }
 
-// Overloaded reports whether many appends wait, and have waited for long.
-func (s *Star) Overloaded() bool { return s.batch.Overloaded() }
-
 // Done is closed when the star's machine has ended; Err then says why.
 func (s *Star) Done() <-chan struct{} { return s.done }
 

@@ -53,7 +53,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	if err := h.authorizeBatch(r, q.At, &in); err != nil {
 		return err
 	}
-	q.Batch, q.body = &in, body
+	q.Batch, q.OnlyBatch, q.body = &in, true, body
 	return h.repeating(w, r, q, func(s openStream) error {
 		appender, err := h.appender(r, &q, s)
 		if err != nil {

@@ -37,7 +37,7 @@ func (h *handler) newRequest(r *http.Request, purpose Purpose, anyOf ...s2.Op) (
 		return q, err
 	}
 	q.At, q.Purpose, q.OnlyTail = at, purpose, anyOf[0] == s2.OpCheckTail
-	q.rights = rights
+	q.rights, q.Tenant = rights, rights.Tenant
 	if id := rights.Tenant; h.Tenants.LimitsCreates(id) {
 		q.AdmitNew = sync.OnceValue(func() error { return h.Tenants.Create(id) })
 	}

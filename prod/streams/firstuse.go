@@ -115,7 +115,7 @@ func (s *Service) openNew(ctx context.Context, q *resolve.Request) (*stream, err
 			return nil, err
 		}
 	}
-	k, err := s.unlessOverloaded(q.Purpose, func() (*known, error) { return s.createShared(ctx, b, q) })
+	k, err := s.unlessOverloaded(q, func() (*known, error) { return s.createShared(ctx, b, q) })
 	if daemon.Reason(err) == serve.NameTaken {
 		s.firstUses.noteMixed(q.At.Basin)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"nova/core/keys"
 	"nova/prod/front"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -41,13 +42,13 @@ func testCreatesOnUseFollowTheirBasin(t *testing.T) {
 		t.Error("the next stream that exists would wait for a create too")
 	}
 	clear(s.firstUses.mixed)
-	s.lookups.waiting.Store(1 << 20)
-	s.lookups.took.Store(int64(time.Minute))
+	s.lookups.waiting.Add(tenant.ID{Basin: basinName}, 1<<20, s.Limits.OverloadRequests())
+	s.lookups.took = time.Minute
 	if _, err := s.Open(t.Context(), front.Address{Basin: basinName, Stream: "none"}, front.ToAppend); !isRateLimited(err) {
 		t.Errorf("a new stream in an overload: %v", err)
 	}
-	s.lookups.waiting.Store(0)
-	s.notices.Store(&noticeCopy{}) // The last copy may be older than the star.
+	s.lookups.waiting = tenant.Shares{}
+	s.notices.last.Store(&noticeCopy{}) // The last copy may be older than the star.
 	f.eventually("the notices are read", func() bool { return s.recentNotices(t.Context()).Rev != 0 })
 	id := f.open(s, "fourth", front.ToAppend).(*stream).known.id
 	if rows, err := s.Session.Get(t.Context(), keys.Stream(id), keys.Writer(id)); err != nil || rows[0].Rev != rows[1].Rev {

@@ -39,12 +39,16 @@ func (r resolver) Resolve(ctx context.Context, q resolve.Request) (interface {
 	front.Stream
 	resolve.Details
 }, *resolve.Destination, error) {
+	arrived := time.Now()
 	open, err := r.findAndOpen(ctx, &q)
 	if to, ok := errors.AsType[elsewhere](err); ok {
 		return nil, (*resolve.Destination)(&to), nil
 	}
 	if err != nil {
 		return nil, nil, err
+	}
+	if q.OnlyBatch {
+		open.arrived = arrived
 	}
 	return open, nil, nil
 }
@@ -72,7 +76,7 @@ func (s *Service) findAndOpen(ctx context.Context, q *resolve.Request) (open *st
 	if !errors.Is(err, errReadRows) {
 		return open, err
 	}
-	k, err := s.unlessOverloaded(q.Purpose, func() (*known, error) { return s.find(ctx, q.At) })
+	k, err := s.unlessOverloaded(q, func() (*known, error) { return s.find(ctx, q.At) })
 	if daemon.Reason(err) == serve.NoStream {
 		k, err = s.createOn(ctx, q)
 	}
@@ -91,17 +95,17 @@ func (s *Service) findAndOpen(ctx context.Context, q *resolve.Request) (open *st
 // openKnown is the shortcut for an append, a tail, or a read of a stream that was just written. The
 // star checks for all three that the stream is not deleted.
 func (s *Service) openKnown(ctx context.Context, q *resolve.Request, k *known) (*stream, error) {
-	// A key that does not fit what is known may be for a newer stream of the name. Its plaintext must
-	// not get into a slot as a record of the old one.
-	forAppend := q.Purpose == front.ToAppend && q.HasKey == (k.stream.Cipher != format.Plain) && s.current(ctx, k)
+	if q.Purpose == front.ToAppend {
+		return s.openKnownToAppend(ctx, q, k)
+	}
 	forTail := q.Purpose == front.ToRead && q.OnlyTail && s.unchanged(ctx, k)
 	forRead := q.Read != nil && knowsTrims(s.Star(k.stream.Class), k)
-	if !forAppend && (!forTail && !forRead || s.admit(core.RefuseAppends) != nil) {
+	if (!forTail && !forRead) || s.admit(core.RefuseAppends) != nil {
 		return nil, errReadRows
 	}
 	open, err := s.open(ctx, q, k)
-	if err != nil || forAppend {
-		return open, s.shortcutError(q, k, err)
+	if err != nil {
+		return nil, s.shortcutError(q, k, err)
 	}
 	tail, err := open.findTail(ctx)
 	if err != nil {
@@ -112,6 +116,32 @@ func (s *Service) openKnown(ctx context.Context, q *resolve.Request, k *known) (
 	}
 	open.tail.opened = &tail
 	return open, nil
+}
+
+func (s *Service) openKnownToAppend(ctx context.Context, q *resolve.Request, k *known) (*stream, error) {
+	// A key that does not fit what is known may be for a newer stream of the name. Its plaintext must
+	// not get into a slot as a record of the old one.
+	if q.HasKey != (k.stream.Cipher != format.Plain) {
+		return nil, errReadRows
+	}
+	if s.refusesAtOnce(q, k) {
+		return nil, s.overloaded()
+	}
+	arrived := time.Now()
+	isCurrent, renewal := s.current(k, arrived)
+	if renewal != nil {
+		end, err := s.beginLookup(q.Sender())
+		if err != nil {
+			return nil, err
+		}
+		isCurrent = s.currentAfter(ctx, renewal, k, arrived)
+		end()
+	}
+	if !isCurrent {
+		return nil, errReadRows
+	}
+	open, err := s.open(ctx, q, k)
+	return open, s.shortcutError(q, k, err)
 }
 
 // trustedFor bounds the age of the rows by which a read goes. A trim by the routes of release 0.1 puts
@@ -157,5 +187,5 @@ func (s *Service) open(ctx context.Context, q *resolve.Request, k *known) (*stre
 	if q.Pins {
 		s.moves.pinned.Add(k.id, 1)
 	}
-	return &stream{service: s, star: star, at: q.At, known: k, moves: moves, try: q.Try}, nil
+	return &stream{service: s, star: star, at: q.At, known: k, moves: moves, try: q.Try, sender: q.Sender()}, nil
 }

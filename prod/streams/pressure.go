@@ -2,13 +2,11 @@ package streams
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"nova/core"
 	"nova/core/serve"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/internal/pressure"
 	"nova/prod/s2"
 )
@@ -19,36 +17,6 @@ func (s *Service) admit(percent int64) error {
 		return s2.Errorf(s2.CodeRateLimited, "%v", err)
 	}
 	return nil
-}
-
-var errOverloaded = s2.Errorf(s2.CodeRateLimited, "the star has more appends than it can write, and has appended nothing of this one: retry later, send larger batches, or add stars")
-
-// lookups is the appends that wait for the rows of their streams. With more active streams than a
-// process knows, appends queue here, where daemon.Star.Overloaded does not see them.
-type lookups struct {
-	waiting atomic.Int64
-	took    atomic.Int64 // nanoseconds of the last one to end
-}
-
-func (l *lookups) begin() (end func()) {
-	begun := time.Now()
-	l.waiting.Add(1)
-	return func() {
-		l.waiting.Add(-1)
-		l.took.Store(int64(time.Since(begun)))
-	}
-}
-
-// unlessOverloaded runs what finds or creates a stream, and counts it among the lookups.
-func (s *Service) unlessOverloaded(purpose front.Purpose, find func() (*known, error)) (*known, error) {
-	if purpose == front.ToAppend {
-		took := time.Duration(s.lookups.took.Load())
-		if s.Limits.Overloaded(int(s.lookups.waiting.Load()), took) && took > changeRequests*s.Session.UnloadedStoreLatency() {
-			return nil, errOverloaded
-		}
-		defer s.lookups.begin()()
-	}
-	return find()
 }
 
 // changeRequests is how many requests to the stores may delay a create or an open. It waits for up to three

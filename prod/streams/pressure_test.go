@@ -91,7 +91,9 @@ func testAppendsDoNotQueueBehindSlowLookups(t *testing.T) {
 	b.Limits.Overload = 3
 	var ends []func()
 	for range b.Limits.Overload + 1 {
-		ends = append(ends, b.lookups.begin())
+		end, err := b.beginLookup(tenant.ID{Basin: basinName})
+		must(t, err)
+		ends = append(ends, end)
 	}
 	if _, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "absent"}, front.ToAppend); isRateLimited(err) {
 		t.Error("a burst alone counts as an overload")

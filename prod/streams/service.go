@@ -6,7 +6,7 @@
 //	lead.go     finds the star that leads it; peers.go: what is known of other stars
 //	place.go    chooses the server for a stream without a leader; move.go gives streams away
 //	stream.go   appends to an open stream, and reads it; tail.go finds its tail
-//	pressure.go the same while etcd is full, or nearly, or the star is overloaded
+//	pressure.go the same while etcd is full, or nearly; overload.go: while the star is behind
 //	life.go     lists, configures and deletes streams; create.go creates them
 //	list_tails.go lists them with their ids and tails
 //	firstuse.go creates a stream at its first append or read
@@ -54,8 +54,7 @@ type Service struct {
 	peers     peers
 	creating  creating
 	firstUses firstUses
-	notices   atomic.Pointer[noticeCopy]
-	renewing  sync.Mutex // held while the notices are read
+	notices   notices
 	tails     atomic.Pointer[tailWait]
 	lookups   lookups
 	marks     basinMarks
@@ -74,7 +73,7 @@ func New(session *daemon.Session, star func(core.Class) *daemon.Star) *Service {
 	s := &Service{Session: session, Star: star, Roster: roster.Solitary(), known: map[front.Address]*known{}, marked: make(chan struct{}, 1)}
 	s.tokens = access.NewCache(tokenSource{s})
 	s.peers = peers{reading: make(chan struct{}, 1), open: map[chain]bool{}, ended: map[string]ending{}, left: map[string]time.Time{}}
-	s.notices.Store(&noticeCopy{})
+	s.notices.last.Store(&noticeCopy{})
 	return s
 }
 

@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"nova/prod/front"
 	"nova/prod/internal/encrypt"
 	"nova/prod/internal/resolve"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -32,6 +34,10 @@ type stream struct {
 	moves uint64
 	// try routes the request if it has to look for the leader again.
 	try resolve.Try
+	// sender is whom its appends count for in an overload.
+	sender tenant.ID
+	// arrived is when its only batch did; zero for a session.
+	arrived time.Time
 }
 
 func (s *stream) ID() string { return strconv.FormatUint(s.known.id, 10) }
@@ -171,7 +177,7 @@ type appender struct {
 
 // Appender begins a session of appends.
 func (s *stream) Appender(context.Context) front.Appender {
-	return &appender{stream: s, config: s.known, turn: make(chan struct{}, 1), to: s.star.Appender(s.known.id)}
+	return &appender{stream: s, config: s.known, turn: make(chan struct{}, 1), to: s.star.Appender(s.known.id).For(s.sender)}
 }
 
 // Add gives a batch to the star.
@@ -194,9 +200,9 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 		return nil, err
 	}
 	a.turn <- struct{}{}
-	if a.given == 0 && a.star.Overloaded() { // A session that has begun waits for room instead.
+	if a.given == 0 && a.star.Refuses(a.sender) { // A session that has begun waits for room instead.
 		<-a.turn
-		return nil, errOverloaded
+		return nil, a.service.overloaded()
 	}
 	to := a.to
 	a.given++
@@ -264,12 +270,17 @@ func (a *appender) confirmRefusal(ctx context.Context, in *s2.AppendInput) (daem
 // renewConfig reads the stream's rows again if its configuration may have changed. A read that
 // fails ends no session: the next batch tries again, and the star reports a deletion.
 func (a *appender) renewConfig(ctx context.Context) {
-	if a.service.current(ctx, a.config) {
+	s, arrived := a.service, cmp.Or(a.arrived, time.Now())
+	isCurrent := func(k *known) bool {
+		is, renewal := s.current(k, arrived)
+		return is || (renewal != nil && s.currentAfter(ctx, renewal, k, arrived))
+	}
+	if isCurrent(a.config) {
 		return
 	}
-	if k := a.service.cached(a.at); k != nil && k.id == a.config.id && a.service.current(ctx, k) {
+	if k := s.cached(a.at); k != nil && k.id == a.config.id && isCurrent(k) {
 		a.config = k
-	} else if k, err := a.service.read(ctx, a.at, a.config.id); err == nil {
+	} else if k, err := s.read(ctx, a.at, a.config.id); err == nil {
 		a.config = k
 	}
 }
@@ -289,7 +300,7 @@ func (a *appender) again(ctx context.Context, batch daemon.Batch, refused error)
 		if err != nil {
 			return nil, unopened(err, front.ToAppend)
 		}
-		a.to = star.Appender(a.known.id)
+		a.to = star.Appender(a.known.id).For(a.sender)
 		return a.to.Add(budget.Within(ctx, budget.MaxWait), batch)
 	}()
 	if err != nil {

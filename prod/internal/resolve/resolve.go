@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -21,6 +22,14 @@ type Request struct {
 	Purpose Purpose
 	Intent
 	Try
+}
+
+// Sender returns whom the request counts for in an overload: its tenant, or else its basin.
+func (q *Request) Sender() tenant.ID {
+	if q.Tenant != nil {
+		return *q.Tenant
+	}
+	return tenant.ID{Basin: q.At.Basin}
 }
 
 // Try is the facts by which one try of a request is routed.
@@ -64,6 +73,8 @@ type Intent struct {
 	Read      *s2.Read        // nil: it is no read
 	Batch     *s2.AppendInput // the first one; nil: it is not known, or there is none
 	Unread    bool            // the first batch is yet to be read from the body
+	OnlyBatch bool            // no other batch follows Batch
+	Tenant    *tenant.ID      // nil unless its token was issued
 	OnlyTail  bool            // it asks for the tail once, and for nothing else
 	// AdmitNew, unless nil, is asked before a stream is created that is known to be missing.
 	AdmitNew func() error

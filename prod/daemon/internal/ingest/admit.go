@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"nova/prod/budget"
+	"nova/prod/internal/tenant"
 )
 
 const (
@@ -21,16 +22,30 @@ const (
 // Overloaded reports whether so many waiting requests, with such a delay, are an overload. Either alone
 // is none: a store that stalls delays few, and a fast star has many on their way.
 func (l BatchLimits) Overloaded(waiting int, delay time.Duration) bool {
-	return waiting >= cmp.Or(max(l.Overload, 0), overloadRequests) && delay > overloadAfter
+	return waiting >= l.OverloadRequests() && delay > overloadAfter
 }
+
+// OverloadRequests returns Overload, or its default.
+func (l BatchLimits) OverloadRequests() int { return cmp.Or(max(l.Overload, 0), overloadRequests) }
 
 // Overloaded reports whether a new batch would wait for long, and make others wait longer.
 func (b *Batcher) Overloaded() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	return b.overloaded()
+}
+
+// Refuses reports whether the batcher is overloaded, and does not spare a tenant: see tenant.Shares.
+func (b *Batcher) Refuses(id tenant.ID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.overloaded() && !b.requests.Spares(id, b.limits.OverloadRequests())
+}
+
+func (b *Batcher) overloaded() bool {
 	late := func(since time.Time) bool {
 		delay := time.Since(since)
-		return b.limits.Overloaded(b.requests, delay) && (b.StoreLatency == nil || delay > overloadLatencies*b.StoreLatency())
+		return b.limits.Overloaded(b.requests.Total(), delay) && (b.StoreLatency == nil || delay > overloadLatencies*b.StoreLatency())
 	}
 	return len(b.flights) > 0 && late(b.flights[0].since) || len(b.ready) > 0 && late(b.ready[0].batches[0].since)
 }

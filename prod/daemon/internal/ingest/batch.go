@@ -11,6 +11,7 @@ import (
 	"nova/internal/sizes"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -83,6 +84,7 @@ type session struct {
 	begun  bool   // it has given a batch
 	flying int    // its batches in flight
 	broken error
+	tenant tenant.ID
 }
 
 // Appender appends batches to one stream that the star has open, in the order in which they are
@@ -96,6 +98,12 @@ type Appender struct {
 // Appender begins a session of appends to a stream.
 func (b *Batcher) Appender(stream uint64) *Appender {
 	return &Appender{batcher: b, stream: stream, session: session{number: b.sessions.Add(1)}}
+}
+
+// For names the tenant whose request the session counts as. Call it before the first batch.
+func (a *Appender) For(id tenant.ID) *Appender {
+	a.session.tenant = id
+	return a
 }
 
 // Add gives the next batch, and blocks while too much is on its way. The batch must not change

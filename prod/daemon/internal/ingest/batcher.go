@@ -13,8 +13,10 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
+	"nova/prod/internal/tenant"
 )
 
 // BatchLimits bounds what a Batcher gathers. A zero field takes its default.
@@ -28,8 +30,8 @@ type BatchLimits struct {
 }
 
 func (l BatchLimits) orDefaults() BatchLimits {
-	l.Linger = cmp.Or(max(l.Linger, 0), 4*time.Millisecond)
-	l.Slot = cmp.Or(max(l.Slot, 0), 4<<20)
+	l.Linger = cmp.Or(max(l.Linger, 0), shipped.AppendLinger)
+	l.Slot = cmp.Or(max(l.Slot, 0), shipped.SlotBytes)
 	l.Buffered = cmp.Or(max(l.Buffered, 0), 32<<20)
 	l.Flying = cmp.Or(max(l.Flying, 0), 4)
 	return l
@@ -66,7 +68,7 @@ type Batcher struct {
 	flights  []*flight // on their way, oldest first
 	pace     pace
 	smallAt  time.Time     // when a small line last got a batch
-	requests int           // sessions whose first batch is not answered
+	requests tenant.Shares // sessions whose first batch is not answered
 	last     *flight       // the slot that was launched last
 	room     chan struct{} // closed and replaced when a slot has left or come back
 	timer    *time.Timer
@@ -107,7 +109,7 @@ func (b *Batcher) enter(stream uint64, p *Pending) {
 	}
 	if !p.session.begun {
 		p.session.begun, p.opens = true, true
-		b.requests++
+		b.requests.Add(p.session.tenant, 1, b.limits.OverloadRequests())
 	}
 	p.since, p.arrived = time.Now(), b.now()
 	p.session.alone = p.session.alone || p.batch.Condition != (serve.Condition{})
@@ -264,7 +266,7 @@ func (b *Batcher) tell(p *Pending, err error) {
 	p.err = err
 	p.session.broken = cmp.Or(p.session.broken, err)
 	if p.opens {
-		b.requests--
+		b.requests.Add(p.session.tenant, -1, b.limits.OverloadRequests())
 	}
 	p.loan.Return()
 	p.batch = Batch{}

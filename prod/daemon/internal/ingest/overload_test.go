@@ -36,8 +36,8 @@ func TestOverloadTakesManyRequestsAndALongWait(t *testing.T) {
 				time.Sleep(10 * time.Millisecond)
 				overloaded = overloaded || b.Overloaded()
 			}
-			if overloaded != c.want || b.Overloaded() || b.requests != 0 {
-				t.Errorf("%s: overloaded %v, and %v in the end, with %d requests", c.what, overloaded, b.Overloaded(), b.requests)
+			if overloaded != c.want || b.Overloaded() || b.requests.Total() != 0 {
+				t.Errorf("%s: overloaded %v, and %v in the end, with %d requests", c.what, overloaded, b.Overloaded(), b.requests.Total())
 			}
 		})
 	}

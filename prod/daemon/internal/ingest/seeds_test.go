@@ -17,6 +17,7 @@ import (
 	"nova/internal/testkit/steptest"
 	"nova/prod/budget"
 	"nova/prod/daemon/internal/records"
+	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -155,7 +156,11 @@ func (s *seed) append() {
 	i, stream, tries := s.Below("writer", len(s.writers)), s.pickStream(), steptest.Pick(s.Case, "tries first", false, true)
 	w := s.writers[i]
 	if w == nil || w.adding || w.last.before != nil && w.last.before.err != nil { // One batch follows a known failure.
-		w = &writer{Appender: s.batcher.Appender(stream)}
+		sender := tenant.ID{Basin: steptest.Pick(s.Case, "basin", "a", "a", "b")}
+		if s.isRefused(sender) {
+			return
+		}
+		w = &writer{Appender: s.batcher.Appender(stream).For(sender)}
 	}
 	b := &givenBatch{Batch: s.drawBatch(&s.streams[w.stream]), number: len(s.batches), writer: w, before: w.last, given: clock()}
 	s.writers[i], s.batches, s.byBody[string(b.Records[0].Body)] = w, append(s.batches, b), b
@@ -164,7 +169,6 @@ func (s *seed) append() {
 	ctx = budget.Within(ctx, steptest.Pick(s.Case, "patience", 24*time.Hour, 20*time.Millisecond))
 	s.Go(func() {
 		defer cancel()
-		s.coverage.Event(s.Case, overloaded, s.batcher.Overloaded())
 		var p *Pending
 		var acked Acked
 		var err error
@@ -186,6 +190,25 @@ func (s *seed) append() {
 		s.stop()
 		s.Go(s.batcher.Wait)
 	}
+}
+
+// isRefused asks whether a new request is admitted, and judges a refusal.
+func (s *seed) isRefused(sender tenant.ID) bool {
+	requests, longest := 0, core.Ms(0)
+	for _, b := range s.batches {
+		if !b.answered {
+			longest = max(longest, clock()-b.given)
+		}
+		if !b.answered && b.before == nil {
+			requests++
+		}
+	}
+	refused := s.batcher.Refuses(sender)
+	if refused && (requests < s.batcher.limits.OverloadRequests() || longest < 500) {
+		s.Fatalf("a refusal needs many requests and a long wait: %d have waited for up to %d ms", requests, longest)
+	}
+	s.coverage.Event(s.Case, overloaded, refused)
+	return refused
 }
 
 func (s *seed) follow() {
