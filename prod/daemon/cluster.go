@@ -105,6 +105,8 @@ type Cluster struct {
 	unprobed bool       // the stores are not asked what they can do
 	move     move
 
+	embedsMetastore bool // etcd runs in this process
+
 	latest       atomic.Pointer[format.Membership] // as it was read last; nil: as at the start
 	replications replications
 
@@ -180,7 +182,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	}
 	c.Dials = c.Dials.InProduction()
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
-	cl.Spell = c.Spell
+	cl.Spell, cl.embedsMetastore = c.Spell, c.SharedMemory > 0
 	cl.unprobed, cl.Where = c.Unprobed, c.Where
 	cl.pressure.MostRows = c.SharedMemory * rowsPerMiB >> 20
 	if local := c.S3.Backend; local != nil {

@@ -17,6 +17,21 @@ import (
 // starTTL bounds a star's session: so long the streams of a frozen star have no leader.
 const starTTL = core.Ms(5000)
 
+// embeddedStarTTL replaces starTTL if etcd runs in the star's process. Nobody could take the streams of
+// such a star, so it must not lose them for being slow.
+const embeddedStarTTL = core.Ms(60_000)
+
+// revokeWithin bounds how long a killed star tries to end that long lease, for which its successor would wait.
+const revokeWithin = 2 * time.Second
+
+// starLease returns how long the session of a star lasts without a renewal.
+func (c *Cluster) starLease() core.Ms {
+	if c.embedsMetastore {
+		return embeddedStarTTL
+	}
+	return min(c.Dials.SessionTTL, starTTL)
+}
+
 // ledStreams is the streams that a star's machine has opened and not refused since. A stream that
 // nobody asks about for two periods drops out, before the machine drops it as idle.
 type ledStreams struct {

@@ -18,7 +18,7 @@ import (
 // carries its requests to other servers. The Metrics of t include the roster's from then on.
 func NewRoster(c *Cluster, t *Tally, name string, peers http.RoundTripper) (*roster.Roster, error) {
 	// Leases are renewed after a third of their time, so this one outlasts those of a killed process's stars.
-	session, err := c.checkedMeta().Session(min(c.Dials.SessionTTL, starTTL)*8/5, c.Log)
+	session, err := c.checkedMeta().Session(c.starLease()*8/5, c.Log)
 	if err != nil {
 		return nil, err
 	}

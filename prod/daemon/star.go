@@ -87,9 +87,8 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	s.batch.StoreLatency, s.batch.LargeChunk = c.s3.UnloadedLatency, plan.LargeChunk(&c.Dials)
 	s.batch.SlowDownWhile(func() bool { return c.s3.Disk().IsTight() })
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
-	ttl := min(c.Dials.SessionTTL, starTTL)
 	var err error
-	s.host, err = c.newHostWithTTL(ttl, cfg.ID, cfg.Tally, log, func(o *exec.Options) {
+	s.host, err = c.newHostWithTTL(c.starLease(), cfg.ID, cfg.Tally, log, func(o *exec.Options) {
 		o.Blobs, o.Joins = s.batch.Blobs(), serve.IsExpiry
 		if c.gate != nil {
 			o.Interceptor = c.gate.ForStar()
@@ -110,7 +109,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	}
 	c.peers.AddOwn(cfg.ID)
 	go s.tails.Run(s.ctx, s.sendTails)
-	s.polls.Go(func() { s.keepRegistered(time.Duration(ttl) * time.Millisecond / 3) })
+	s.polls.Go(func() { s.keepRegistered(time.Duration(min(c.Dials.SessionTTL, starTTL)) * time.Millisecond / 3) })
 	s.polls.Go(func() { s.pollEmptyHints(&c.kept) })
 	s.replicas = &replication{c: c, star: s, class: cfg.Class}
 	s.polls.Go(s.replicas.keep)
@@ -377,9 +376,15 @@ func (s *Star) refuseRequests(ctx context.Context) {
 var errKilled = errors.New("the star was killed")
 
 // Kill drops the star as a crash would: nothing is absorbed, handed back or
-// released.
+// released. Only a lease in an embedded etcd ends, as it would at the start after a crash.
 func (s *Star) Kill() {
 	s.cancel(errKilled)
 	<-s.done
-	s.host.endAsCrash()
+	if !s.c.embedsMetastore {
+		s.host.endAsCrash()
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), revokeWithin)
+	defer cancel()
+	_ = s.host.releaseLeases(ctx) // If this fails, the lease runs out.
 }
