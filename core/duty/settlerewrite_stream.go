@@ -247,7 +247,7 @@ func (m *rewriteStream) scanRefs(e *core.Env, job *streamJob) core.Op {
 // or the candidates fill an object.
 func (m *rewriteStream) addCandidates(page *core.Reply, e *core.Env, job *streamJob) (ended bool, err error) {
 	c := &m.candidates
-	c.Rows = slices.Clip(c.Rows)
+	c.Rows = slices.Grow(slices.Clip(c.Rows), len(page.Rows))
 	for i := range page.Rows {
 		ref, err := plan.DecodeRefRow(page.Rows[i])
 		if err != nil {

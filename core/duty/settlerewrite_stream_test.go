@@ -344,3 +344,23 @@ func TestTrimmedBytesAreNotCounted(t *testing.T) {
 		t.Errorf("counted %d bytes and %d spans", bytes, spans)
 	}
 }
+
+// Each stream would otherwise read, and check, the entries of all others.
+func TestTheFooterOfACrowdedSlotIsReadOnce(t *testing.T) {
+	const streams = 32
+	l := newLab(t)
+	l.Dials.ManySlots, l.Dials.SizeTrigger = 32, 8<<20
+	l.mintChain("s", 1, core.Express)
+	var slot []append1
+	for id := range uint64(streams) {
+		l.create(id+1, 0)
+		slot = append(slot, append1{id + 1, 1})
+	}
+	l.addBatch("s", 1, false, slot)
+	l.ripe(core.Express)
+	sent := l.recordOps()
+	l.settleRewrite().RunUntilWait()
+	if reads, outputs := len(sent(core.KReadRange, "chain/")), len(sent(core.KCreate, "data/")); reads != 1 || outputs != streams {
+		t.Errorf("%d outputs have read the footer %d times", outputs, reads)
+	}
+}

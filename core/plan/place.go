@@ -72,12 +72,12 @@ func (o *Output) FooterOfSpans(source int) format.Footer {
 	return format.EncodeFooter(chunks)
 }
 
-// TrustSpans spares an output of many small chunks the footers of its slots, which are many times as
-// large as the chunks, and reports whether it does. Each chunk then passes through the process, which
+// TrustSpans spares an output of small chunks the footers of its slots, if those are many or
+// crowded, and reports whether it does. Each chunk then passes through the process, which
 // checks it against the checksum in its span.
 func (o *Output) TrustSpans(d *core.Dials) bool {
 	large := func(c PlannedChunk) bool { return c.Chunk.Len >= SmallChunk(d) }
-	if d.ManySlots == 0 || len(o.Sources) < d.ManySlots || len(o.Chunks) == 0 || slices.ContainsFunc(o.Chunks, large) {
+	if d.ManySlots == 0 || (len(o.Sources) < d.ManySlots && !o.hasCrowdedSlots()) || len(o.Chunks) == 0 || slices.ContainsFunc(o.Chunks, large) {
 		return false
 	}
 	var chunks []format.Chunk
@@ -91,4 +91,18 @@ func (o *Output) TrustSpans(d *core.Dials) bool {
 	}
 	o.NoCopy = true
 	return true
+}
+
+// crowdedSlot is how many chunks a slot must have for its footer to be costly to read for each of them.
+const crowdedSlot = 32
+
+// hasCrowdedSlots reports whether most chunks are from crowded slots, whose footers are longer than they are.
+func (o *Output) hasCrowdedSlots() bool {
+	crowded := 0
+	for i := range o.Chunks {
+		if c := &o.Chunks[i]; c.Source >= 0 && o.Sources[c.Source].Footer.Len >= max(format.FooterSize(crowdedSlot), c.Chunk.Len) {
+			crowded++
+		}
+	}
+	return 2*crowded > len(o.Chunks)
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 
 	"nova/core"
 	"nova/core/format"
@@ -100,6 +101,7 @@ func ChooseWindow(d *core.Dials, st *core.Stores, c *Candidates) (Window, error)
 		bytes += o.replaced(i).Bytes
 		chunks += chunkCount(o.replaced(i).Footer)
 	}
+	o.Rows, o.Chunks, o.Sources = slices.Grow(o.Rows, len(rows)), slices.Grow(o.Chunks, len(rows)), slices.Grow(o.Sources, len(rows))
 	for n = 0; n < len(rows); n++ {
 		bytes += liveRowBytes(&rows[n], c.Watermark)
 		chunks += len(rows[n].Spans)
