@@ -54,13 +54,17 @@ func Open(c Config) (*Store, error) {
 	return s, nil
 }
 
+// pointRead is copied for each key, since clientv3.OpGet allocates several operations to make one.
+var pointRead = clientv3.OpGet("")
+
 // Get reads at most core.TxnOps rows in one transaction, so at one revision. There is
 // one reply for each key.
 func (s *Store) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	replies := make([]core.Reply, len(keys))
 	ops := make([]clientv3.Op, len(keys))
 	for i, k := range keys {
-		ops[i] = clientv3.OpGet(s.prefix + k)
+		ops[i] = pointRead
+		ops[i].WithKeyBytes([]byte(s.prefix + k))
 	}
 	resp, err := s.client.Txn(ctx).Then(ops...).Commit()
 	if err == nil && len(resp.Responses) != len(keys) {
@@ -100,8 +104,13 @@ func (s *Store) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
 	if err != nil {
 		return core.Reply{Outcome: outcome(err)}, err
 	}
-	var ifs []clientv3.Cmp
-	var thens []clientv3.Op
+	compares := 0
+	for i := range ws {
+		if ws[i].Verb == core.VIf {
+			compares++
+		}
+	}
+	ifs, thens := make([]clientv3.Cmp, 0, compares), make([]clientv3.Op, 0, len(ws)-compares)
 	for i := range ws {
 		w := &ws[i]
 		key := s.prefix + w.Version.Key
