@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"strconv"
 	"strings"
 )
@@ -12,6 +11,10 @@ type Space struct {
 	Quota int64 // bytes at which the metastore refuses puts
 	// MostRows is how many rows fit into the memory of a metastore that runs inside a server; 0: any number.
 	MostRows int64
+	// SpanRows is about how many span rows such a metastore had at its last count; 0: few, or unknown.
+	SpanRows int64
+	// Heap is the live heap of that server, as a percentage of its limit; 0: unknown.
+	Heap int64
 }
 
 // SpaceQueue is the queue from which a machine takes the current Space. A host answers at once.
@@ -28,25 +31,39 @@ const (
 	RefuseTrims   = 94 // and no stream is opened any more
 )
 
+// ShortOfMemory is the Space.Heap from which the garbage collector takes much of the processor.
+const ShortOfMemory = 65
+
 // Reaches reports whether at least this percentage of the quota is in use.
 func (s Space) Reaches(percent int64) bool { return s.Quota > 0 && s.InUse*100 >= s.Quota*percent }
 
-// Encode returns the answer to a Take from SpaceQueue.
+// fields lists the numbers in the order of their encoding.
+func (s *Space) fields() []*int64 {
+	return []*int64{&s.InUse, &s.Quota, &s.MostRows, &s.SpanRows, &s.Heap}
+}
+
+// Encode returns the answer to a Take from SpaceQueue. After the quota, it leaves out the last fields that are zero.
 func (s Space) Encode() string {
-	val := strconv.FormatInt(s.InUse, 10) + "/" + strconv.FormatInt(s.Quota, 10)
-	if s.MostRows != 0 {
-		val += "/" + strconv.FormatInt(s.MostRows, 10)
+	fields := s.fields()
+	for len(fields) > 2 && *fields[len(fields)-1] == 0 {
+		fields = fields[:len(fields)-1]
 	}
-	return val
+	val := make([]byte, 0, 64)
+	for _, n := range fields {
+		val = strconv.AppendInt(append(val, '/'), *n, 10)
+	}
+	return string(val[1:])
 }
 
 // DecodeSpace is the inverse of Encode. It reports false for a Space without a quota.
 func DecodeSpace(val string) (s Space, ok bool) {
-	inUse, quota, _ := strings.Cut(val, "/")
-	quota, rows, _ := strings.Cut(quota, "/")
-	var badUse, badQuota, badRows error
-	s.InUse, badUse = strconv.ParseInt(inUse, 10, 64)
-	s.Quota, badQuota = strconv.ParseInt(quota, 10, 64)
-	s.MostRows, badRows = strconv.ParseInt(cmp.Or(rows, "0"), 10, 64)
-	return s, badUse == nil && badQuota == nil && badRows == nil && s.Quota > 0
+	for _, field := range s.fields() {
+		text, rest, more := strings.Cut(val, "/")
+		n, err := strconv.ParseInt(text, 10, 64)
+		*field, val = n, rest
+		if err != nil || !more {
+			return s, err == nil && s.Quota > 0
+		}
+	}
+	return s, false
 }

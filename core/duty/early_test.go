@@ -21,7 +21,7 @@ func TestRoundsBeginWhenTheyAreDue(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := &surveyed{lab: newLab(t), rt: rt, cache: drawOne[int64](rt, "cache", 1<<40, 1<<40, 64<<20, 16<<10)}
 		s.Unchecked, s.Dials.StagedBytes, s.burst = true, s.cache/2, drawOne(rt, "burst", 3, 3, 3, 3, 70, 3)
-		s.space = core.Space{Quota: drawOne[int64](rt, "quota", 2e9, 2e9, 4e7, 8e4), MostRows: drawOne[int64](rt, "rows", 0, 0, 120, 60_000)}
+		s.space = core.Space{Quota: drawOne[int64](rt, "quota", 2e9, 2e9, 4e7, 8e4), MostRows: drawOne[int64](rt, "rows", 0, 0, 120, 60_000, 120_000)}
 		for i := range drawOne[uint64](rt, "chains", 1, 2, 4) {
 			s.chains = append(s.chains, &surveyedChain{
 				star: drawOne(rt, "star", "a", "b"), epoch: i + 1, class: drawOne(rt, "class", core.Standard, core.Express),
@@ -126,6 +126,8 @@ func (s *surveyed) poll() (ripened []uint64, failed bool) {
 // survey judges one poll. After a failure, the next one must make up for it.
 func (s *surveyed) survey() {
 	s.space.InUse = s.space.Quota / 100 * drawOne[int64](s.rt, "percent in use", 1, 10, 26, 49, 80)
+	s.space.SpanRows = s.space.MostRows / 12 * drawOne[int64](s.rt, "twelfths that are counted", 0, 1, 2, 4, 12)
+	s.space.Heap = drawOne[int64](s.rt, "percent of the heap", 0, 64, 65)
 	s.leastUsed = min(s.leastUsed, s.space.InUse)
 	ripened, failed := s.poll()
 	if failed {
@@ -156,7 +158,7 @@ func (s *surveyed) survey() {
 // chainCost is what the waiting batches of a chain occupy.
 type chainCost struct {
 	epoch                          uint64
-	rows, rowBytes                 int64
+	rows, rowBytes, spans          int64
 	lingered, fillsCache, pinsBulk bool
 }
 
@@ -175,6 +177,7 @@ func (s *surveyed) costOf(c *surveyedChain, grown bool) chainCost {
 			}
 		}
 		rows := min(slots*c.chunks, rowsOfABatch)
+		cost.spans += slots * c.chunks
 		further := slots*c.chunks - rows
 		if !grown {
 			further /= 8
@@ -198,7 +201,7 @@ func (s *surveyed) judge(ripened []uint64, grown bool) (err error) {
 	sum := func(counts func(chainCost) bool) (total chainCost) {
 		for _, c := range costs {
 			if counts(c) {
-				total.rows, total.rowBytes = total.rows+c.rows, total.rowBytes+c.rowBytes
+				total.rows, total.rowBytes, total.spans = total.rows+c.rows, total.rowBytes+c.rowBytes, total.spans+c.spans
 			}
 		}
 		return total
@@ -208,14 +211,19 @@ func (s *surveyed) judge(ripened []uint64, grown bool) (err error) {
 	if s.space.InUse > s.space.Quota/2 {
 		share = s.space.Quota / 64 / 200 * 200
 	}
-	stored := s.space.InUse / 200
-	fillMemory := func(rows int64) bool { return s.space.MostRows > 0 && rows >= max(s.space.MostRows/3, stored/4) }
+	stored, fitting := s.space.InUse/200, s.space.MostRows/3
+	if s.space.Heap >= 65 {
+		fitting /= 2
+	}
+	fillMemory := func(rows int64) bool { return s.space.MostRows > 0 && rows >= max(fitting, stored/4) }
 	left := sum(func(c chainCost) bool { return !hasRound(c) })
 	for _, c := range costs {
 		rowBytes, rows := left.rowBytes, min(left.rows, stored-sum(hasRound).rows)
+		rows = max(rows, min(left.spans, s.space.SpanRows-sum(hasRound).spans))
 		if hasRound(c) { // The rounds of larger or older chains must not have been enough.
 			rowBytes = sum(func(o chainCost) bool { return o.rowBytes <= c.rowBytes }).rowBytes
-			rows = min(sum(func(o chainCost) bool { return o.epoch >= c.epoch || !o.lingered }).rows, stored)
+			later := sum(func(o chainCost) bool { return o.epoch >= c.epoch || !o.lingered })
+			rows = max(min(later.rows, stored), min(later.spans, s.space.SpanRows))
 		}
 		if due := c.pinsBulk || c.fillsCache || rowBytes >= share || (c.lingered && fillMemory(rows)); due != hasRound(c) {
 			err = errors.Join(err, fmt.Errorf("a round must begin exactly when it is due: due is %v for chain %d of %+v, in %+v", due, c.epoch, costs, s.space))

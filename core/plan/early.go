@@ -42,10 +42,19 @@ func SpanBudget(s core.Space) int64 {
 	return max(s.Quota/share/spanBytes, 1)
 }
 
-// rowBudget is how many span rows may wait for their age cap in a metastore with Space.MostRows: a third
-// of those. It is more if that would be a small part of the metastore. Each rewrite leaves a reap-check for
-// two undo windows, so with a long window, more frequent rounds would add more rows than they free.
-func rowBudget(s core.Space) int64 { return max(s.MostRows/3, s.InUse/4/spanBytes) }
+// RowBudget is how many span rows may wait for their age cap in a metastore with Space.MostRows: a third
+// of those, or a sixth while memory is short. It is more if that would be a small part of the metastore. Each rewrite
+// leaves a reap-check for two undo windows, so with a long window, more frequent rounds would add more rows than they free.
+func RowBudget(s core.Space) int64 {
+	share := int64(3)
+	if s.Heap >= core.ShortOfMemory {
+		share = 6
+	}
+	return max(s.MostRows/share, s.InUse/4/spanBytes)
+}
+
+// NeedsRowCount reports whether the metastore is large enough for Space.SpanRows to reach RowBudget.
+func NeedsRowCount(s core.Space) bool { return s.MostRows > 0 && s.InUse/spanBytes >= RowBudget(s) }
 
 // SlotWeight is what a slot counts towards Dials.BacklogBytes. It bounds the memory of the star, and
 // the bytes that the rewrite of one batch stages.
@@ -156,6 +165,7 @@ func ChooseEarly(d *core.Dials, s core.Space, backlogs []Backlog) (chosen []Back
 		fillsCache := l.Lingered && l.Staged >= d.StagedBytes/4*3
 		if spans >= SpanBudget(s) || fillsCache || l.pinsBulk(d) {
 			chosen, spans = append(chosen, l), spans-l.Spans
+			s.SpanRows -= l.MostSpans
 		} else {
 			rest = append(rest, l)
 		}
@@ -165,18 +175,22 @@ func ChooseEarly(d *core.Dials, s core.Space, backlogs []Backlog) (chosen []Back
 
 // chooseForMemory returns the oldest backlogs, until the rest is within the row budget. After a restart
 // a stream has rows in two chains, and its new records can join its last object only after the old ones.
+//
+// The markers give too few rows if a batch has more streams than Dials.AbsorbRate allows. The metastore's count shows
+// those, but it includes the rows of a running round, and so counts only up to the spans that wait.
 func chooseForMemory(s core.Space, backlogs []Backlog) (chosen []Backlog) {
 	if s.MostRows == 0 {
 		return nil
 	}
-	var rows int64
+	var rows, spans int64
 	for i := range backlogs {
-		rows += backlogs[i].Rows
+		rows, spans = rows+backlogs[i].Rows, spans+backlogs[i].MostSpans
 	}
+	counted := min(s.SpanRows, spans)
 	rows = min(rows, s.InUse/spanBytes) // The spans of busy streams share rows, which no marker shows.
 	for _, l := range slices.SortedStableFunc(slices.Values(backlogs), func(a, b Backlog) int { return cmp.Compare(a.Epoch, b.Epoch) }) {
-		if rows >= rowBudget(s) && l.Lingered {
-			chosen, rows = append(chosen, l), rows-l.Rows
+		if max(rows, counted) >= RowBudget(s) && l.Lingered {
+			chosen, rows, counted = append(chosen, l), rows-l.Rows, counted-l.MostSpans
 		}
 	}
 	return chosen

@@ -93,6 +93,14 @@ groups:
         annotations:
           summary: "etcd uses {{ $value | humanizePercentage }} of its quota: appends are refused from 80%"
           runbook: docs/alerts/NovaEtcdFilling.md
+      # The heap falls with each round of rewrites.
+      - alert: NovaEtcdFilling
+        expr: max_over_time(nova_heap_used_ratio[10m]) >= 0.65
+        for: 12m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A server with etcd inside is short of memory: double --memory-mib, or move to PostgreSQL"
+          runbook: docs/alerts/NovaEtcdFilling.md
       - alert: NovaEtcdNotCompacted
         expr: max(nova_etcd_uncompacted_seconds) > 3 * 3600
         labels: {severity: ticket}

@@ -224,6 +224,18 @@ tests:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations: {summary: "A certificate, a file, the credentials for S3 or the login to PostgreSQL need attention", runbook: docs/alerts/NovaCredentials.md}
       - {eval_time: 9m, alertname: NovaCredentials}
+  # One server stays short of memory, and the other only for a moment.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_heap_used_ratio{instance="a"}', values: '0.7x5 0.5x20'}
+      - {series: 'nova_heap_used_ratio{instance="b"}', values: '0.7 0.5x25'}
+    alert_rule_test:
+      - eval_time: 13m
+        alertname: NovaEtcdFilling
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a}
+            exp_annotations: {summary: "A server with etcd inside is short of memory: double --memory-mib, or move to PostgreSQL", runbook: docs/alerts/NovaEtcdFilling.md}
+      - {eval_time: 20m, alertname: NovaEtcdFilling}
   # Sessions are refused, uploads wait for two seconds each, and reads only briefly.
   - interval: 1m
     input_series:

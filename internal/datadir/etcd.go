@@ -51,6 +51,8 @@ type EtcdConfig struct {
 	NoFsync    bool
 	SlowTimers bool         // etcd wakes a quarter as often, is ready within a second, and makes leases last at least two
 	Log        *slog.Logger // gets etcd's errors; nil: only fatal ones are printed
+	// Heap returns core.Space.Heap; nil: history is kept whatever the memory.
+	Heap func() int64
 }
 
 // EtcdDir is etcd's folder in a data directory.
@@ -156,6 +158,7 @@ func (e *Etcd) config(c EtcdConfig) *embed.Config {
 	}
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(e.errors.logger(level))
 	cfg.QuotaBackendBytes, cfg.UnsafeNoFsync, cfg.EnableGRPCGateway = c.QuotaBytes, c.NoFsync, false
+	cfg.SnapshotCatchUpEntries = 1 // By default 5,000 transactions stay in memory, for followers.
 	cfg.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainUnaryInterceptor(e.intercept)}
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{c.Listen}, []url.URL{c.Listen}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = nil, []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}

@@ -26,6 +26,10 @@ const (
 	worthwhile = 3                      // a growth or a gain for which work is repeated
 )
 
+// A deleted row stays in etcd's index, which is in memory, until its history goes. So from this core.Space.Heap on,
+// only running reads keep their history. A compaction visits every row, and so is not worth repeating sooner.
+const shortenAtHeap, freeHeapEvery = core.ShortOfMemory - 25, time.Minute
+
 const (
 	maintainEvery = time.Second
 	// leastHistory is kept at any use, for watchers and for reads that have had only one page.
@@ -45,7 +49,7 @@ const (
 // Invariant: it never compacts beyond the revision of a running backup.
 //
 // Each round it
-//  1. compacts, if that is due or space is short;
+//  1. compacts, if that is due or space or memory is short;
 //  2. defragments, if that has not made room. This stops all requests while it lasts;
 //  3. disarms the space alarm, if there is room.
 type maintenance struct {
@@ -129,6 +133,8 @@ func (m *maintenance) compactionTarget(now time.Time) int64 {
 		return min(m.revisionBefore(now.Add(-leastHistory)), m.pins.oldest(now, 0))
 	case m.reaches(inUse, shortenAt) && (grown || now.Sub(m.compacted) >= shortenEvery):
 		return min(m.revisionBefore(now.Add(-leastHistory)), m.pins.oldest(now, shortenEvery))
+	case now.Sub(m.compacted) >= freeHeapEvery && m.config.Heap != nil && m.config.Heap() >= shortenAtHeap:
+		return min(m.revisionBefore(now.Add(-leastHistory)), m.pins.oldest(now, pinFor))
 	case now.Sub(m.compacted) >= min(m.config.History, KeepHistory)/2:
 		return min(m.revisionBefore(now.Add(-m.config.History)), m.pins.oldest(now, pinFor))
 	}

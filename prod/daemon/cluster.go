@@ -53,6 +53,8 @@ type Config struct {
 	EtcdQuota        int64 // bytes; counts only if etcd reports no quota; 0 is etcd's default of 2 GiB
 	// SharedMemory is the bytes of memory of a process that runs etcd itself; 0: the metastore has its own.
 	SharedMemory int64
+	// Heap returns core.Space.Heap, which counts only with SharedMemory; may be nil.
+	Heap func() int64
 	// Clock is the clock of the process's stars, auditors and sessions; nil is WallClock.
 	Clock func() core.Ms
 	// Unprobed skips the probe of what the stores can do. It is for stores that are known to pass.
@@ -162,7 +164,7 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 		cl.Log.Info(cloud.About().Caveat())
 	}
 	if !c.Looks {
-		cl.watchSpace(c.EtcdQuota)
+		cl.watchSpace(c.EtcdQuota, c.Heap)
 		every := min(time.Duration(cl.Dials.SessionTTL)*time.Millisecond, outageWithin)
 		cl.background.Go(func() { cl.watchRetirements(every) })
 	}
@@ -184,7 +186,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
 	cl.Spell, cl.embedsMetastore = c.Spell, c.SharedMemory > 0
 	cl.unprobed, cl.Where = c.Unprobed, c.Where
-	cl.pressure.MostRows = c.SharedMemory * rowsPerMiB >> 20
+	cl.pressure.MostRows = c.SharedMemory * pressure.RowsPerMiB >> 20
 	if local := c.S3.Backend; local != nil {
 		cl.pressure.Disk = func() error { return cl.admitToDisk(local.Disk()) }
 	}

@@ -13,10 +13,6 @@ import (
 	"nova/prod/internal/pressure"
 )
 
-// rowsPerMiB is how many rows fit into each MiB of Config.SharedMemory. etcd's index takes about 210 bytes
-// for a row, and buffers and caches leave it 5/16 of the memory.
-const rowsPerMiB = 1536
-
 // Space is how full etcd was a second ago, and whether it refuses puts. It is zero for a cluster
 // that was opened only to look.
 func (c *Cluster) Space() (_ core.Space, full bool) { return c.pressure.Space(), c.pressure.Full() }
@@ -26,8 +22,8 @@ type sized interface {
 	Space(ctx context.Context) (space core.Space, alarm bool, err error)
 }
 
-// watchSpace samples etcd's size until the cluster is closed.
-func (c *Cluster) watchSpace(quota int64) {
+// watchSpace samples etcd's size, and the memory of an embedded one, until the cluster is closed.
+func (c *Cluster) watchSpace(quota int64, heap func() int64) {
 	var source pressure.Source
 	switch meta := c.meta.(type) {
 	case exec.MeasuredDatabase:
@@ -39,6 +35,12 @@ func (c *Cluster) watchSpace(quota int64) {
 		}
 	}
 	c.background.Go(func() { c.pressure.Run(c.life, source, quota, c.Log) })
+	if c.embedsMetastore {
+		c.background.Go(func() { c.pressure.CountSpanRows(c.life, c.meta) })
+		if heap != nil {
+			c.background.Go(func() { c.pressure.WatchHeap(c.life, heap, c.Log) })
+		}
+	}
 	if disk, ok := c.s3.Backend().(reservingBackend); ok {
 		c.background.Go(func() { c.followRewrites(disk) })
 	}

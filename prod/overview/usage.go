@@ -26,6 +26,7 @@ type Usage struct {
 	Partial bool       `json:"etcd_rows_partial"` // some rows could not be read in time
 
 	MostRows int64   `json:"etcd_most_rows,omitempty"` // that fit into the memory of a server with etcd inside
+	Heap     int64   `json:"heap_percent,omitempty"`   // of that server's limit
 	window   core.Ms // the cluster's undo window
 
 	Estimated       bool `json:"etcd_rows_estimated"` // the numbers of rows come from a sample of the streams
@@ -151,7 +152,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		}
 		u.BackupOvertaken = u.BackupOvertaken || r.BackupOvertaken
 		u.Disk = cmp.Or(r.Disk, u.Disk)
-		u.MostRows = max(u.MostRows, r.MostRows)
+		u.MostRows, u.Heap = max(u.MostRows, r.MostRows), max(u.Heap, r.Heap)
 		u.Waits.Add(r.Waits)
 		u.Tenants = append(u.Tenants, r.Tenants...)
 		u.Limits = tenant.Totals{Values: cmp.Or(u.Limits.Values, r.Limits.Values), Refused: u.Limits.Refused.Plus(r.Limits.Refused)}
@@ -205,7 +206,7 @@ func (u *Usage) problems(c *Config) (all []string) {
 	if u.BackupOvertaken {
 		all = append(all, "compaction overtakes the backups, and garbage stays until one succeeds: "+remedy.KeepHistory.For(c.Setup))
 	}
-	return slices.Concat(all, u.memoryProblems(), u.Unreachable, u.Files, u.Waits.Problems())
+	return slices.Concat(all, u.heapProblems(), u.memoryProblems(), u.Unreachable, u.Files, u.Waits.Problems())
 }
 
 // filling names the consequence of etcd's use, its largest cause, and the remedy.

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"nova/core"
+	"nova/prod/internal/pressure"
 )
 
 const (
@@ -25,6 +28,14 @@ func (u *Usage) rowsOf(kind string) int64 {
 		return u.Rows[i].Rows
 	}
 	return 0
+}
+
+// heapProblems needs only the server's report, since an overloaded server may not count its rows in time.
+func (u *Usage) heapProblems() []string {
+	if problem := pressure.MemoryProblem(core.Space{MostRows: u.MostRows, Heap: u.Heap}); problem != "" {
+		return []string{problem}
+	}
+	return nil
 }
 
 // memoryProblems warns before the rows of an etcd inside a server outgrow that server's memory.

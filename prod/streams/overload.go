@@ -13,7 +13,18 @@ import (
 // overloaded returns the refusal of an append that would wait for too long.
 func (s *Service) overloaded() error {
 	return s2.Errorf(s2.CodeRateLimited, "the star has more appends than it can write, and has appended nothing of this one: "+
-		"retry later, send larger batches, or add stars")
+		"retry later, send larger batches, or %s", s.Session.Pressure().OverloadAdvice())
+}
+
+// admitFirst returns the refusal of a request's first batch, or nil.
+func (s *stream) admitFirst() error {
+	if s.star.Refuses(s.sender) {
+		return s.service.overloaded()
+	}
+	if err := s.service.Session.Pressure().AdmitRow(s.sender, func() bool { return s.star.AddsRow(s.known.id) }); err != nil {
+		return s2.Errorf(s2.CodeRateLimited, "%v", err)
+	}
+	return nil
 }
 
 // refusesAtOnce reports whether a single batch is for an overloaded star of this process. Its refusal

@@ -196,14 +196,13 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 	if err == nil {
 		err = a.checkLeader(ctx, a.config, a.try)
 	}
+	if err == nil && a.given == 0 { // A session that has begun waits for room instead. Only Add changes given.
+		err = a.admitFirst()
+	}
 	if err != nil {
 		return nil, err
 	}
 	a.turn <- struct{}{}
-	if a.given == 0 && a.star.Refuses(a.sender) { // A session that has begun waits for room instead.
-		<-a.turn
-		return nil, a.service.overloaded()
-	}
 	to := a.to
 	a.given++
 	var only *daemon.Batch // Of later batches nothing is kept: they may be many.

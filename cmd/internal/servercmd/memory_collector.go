@@ -50,3 +50,10 @@ func (h heapSize) gcPercent(leastGarbage uint64) int {
 	garbage := max(garbagePerScanned*h.scanned, leastGarbage)
 	return int(min(100*garbage/max(h.live, 1), 100*garbagePerScanned))
 }
+
+// heapPercent returns core.Space.Heap as the last collection found it.
+func heapPercent() int64 {
+	limit := []metrics.Sample{{Name: "/gc/gomemlimit:bytes"}}
+	metrics.Read(limit)
+	return int64(100 * measureHeap().live / max(limit[0].Value.Uint64(), 1))
+}

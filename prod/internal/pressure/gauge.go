@@ -1,5 +1,5 @@
 // Package pressure measures how full etcd is, and holds work back before it is full. The
-// thresholds are those of core.Space.
+// thresholds are those of core.Space. If etcd runs in the process, it does the same for the memory.
 package pressure
 
 import (
@@ -47,6 +47,7 @@ type Gauge struct {
 
 	mu        sync.Mutex
 	space     core.Space
+	memory    memory
 	quotaSeen time.Time
 	fullSeen  time.Time
 	room      context.Context    // ends soon after etcd becomes full; replaced when it has room again
@@ -143,7 +144,11 @@ func (g *Gauge) NoteFull() {
 func (g *Gauge) Space() core.Space {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return core.Space{InUse: g.space.InUse, Quota: g.space.Quota, MostRows: g.MostRows}
+	return g.spaceLocked()
+}
+
+func (g *Gauge) spaceLocked() core.Space {
+	return core.Space{InUse: g.space.InUse, Quota: g.space.Quota, MostRows: g.MostRows, SpanRows: g.memory.spanRows, Heap: g.memory.heap}
 }
 
 // Full reports whether etcd refuses puts.

@@ -11,7 +11,7 @@ import (
 	"nova/prod/exec"
 )
 
-// Metastore tells a gauge of NoSpace, and slows deletes of refs down while etcd is nearly full.
+// Metastore tells a gauge of NoSpace and of deletes of refs, and slows those down while etcd is nearly full.
 // Each deleted row takes space until the next compaction, so a large rewrite or teardown could
 // fill the etcd that it is about to empty.
 type Metastore struct {
@@ -41,6 +41,9 @@ func (m Metastore) Txn(ctx context.Context, ws []core.Write) (core.Reply, error)
 	reply, err := m.Metastore.Txn(ctx, ws)
 	if reply.Outcome == core.NoSpace {
 		m.Gauge.NoteFull()
+	}
+	if reply.Outcome == core.OK && slices.ContainsFunc(ws, deletesRefs) {
+		m.Gauge.noteRefsDeleted()
 	}
 	return reply, err
 }

@@ -11,6 +11,7 @@ import (
 var (
 	usedBytes   = prometheus.NewDesc("nova_etcd_used_bytes", "Bytes of the metastore that hold rows and history", nil, nil)
 	quotaBytes  = prometheus.NewDesc("nova_etcd_quota_bytes", "Bytes at which the metastore is full", nil, nil)
+	heapUsed    = prometheus.NewDesc("nova_heap_used_ratio", "Live heap of a server with etcd inside, as a share of its limit; 0 in other processes", nil, nil)
 	fullIn      = prometheus.NewDesc("nova_etcd_full_in_seconds", "When the metastore is so full that appends are refused, at the growth of the last ten minutes; +Inf without growth", nil, nil)
 	uncompacted = prometheus.NewDesc("nova_etcd_uncompacted_seconds", "For how long this process has seen no compaction of the metastore", nil, nil)
 	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
@@ -38,7 +39,7 @@ func SecondsLeft(s core.Space, growth float64) float64 {
 
 // Describe implements prometheus.Collector.
 func (m *Monitor) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, fullIn, uncompacted, rowCount, estimated, s3Requests, diskFree, diskReserve, badFiles, badBuckets, credentials, vacuumHeld, appends, appendedBytes, reads, readBytes, storedBytes, tenantLimit, tenantRefusals} {
+	for _, d := range []*prometheus.Desc{usedBytes, quotaBytes, heapUsed, fullIn, uncompacted, rowCount, estimated, s3Requests, diskFree, diskReserve, badFiles, badBuckets, credentials, vacuumHeld, appends, appendedBytes, reads, readBytes, storedBytes, tenantLimit, tenantRefusals} {
 		to <- d
 	}
 	m.Waits.Describe(to)
@@ -52,6 +53,7 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 	space, report := m.Space(), m.report()
 	gauge(usedBytes, float64(space.InUse))
 	gauge(quotaBytes, float64(space.Quota))
+	gauge(heapUsed, float64(space.Heap)/100)
 	gauge(fullIn, SecondsLeft(space, report.Growth))
 	gauge(uncompacted, float64(report.Uncompacted)/1000)
 	disk := func(unit string, total, free, reserve int64) {

@@ -130,7 +130,8 @@ func (m *Monitor) countRows(ctx context.Context) error {
 }
 
 func (m *Monitor) report() Report {
-	r := Report{Quota: m.Space().Quota, MostRows: m.Space().MostRows, Disk: m.Stores.Disk(), Requests: map[string]float64{}}
+	space := m.Space()
+	r := Report{Quota: space.Quota, MostRows: space.MostRows, Heap: space.Heap, Disk: m.Stores.Disk(), Requests: map[string]float64{}}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.compacted.IsZero() {

@@ -32,7 +32,8 @@ type Report struct {
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 
-	MostRows int64 `json:"most_rows,omitempty"` // see core.Space
+	MostRows int64 `json:"most_rows,omitempty"`    // see core.Space
+	Heap     int64 `json:"heap_percent,omitempty"` // the same
 
 	BackupOvertaken bool `json:"backup_overtaken,omitempty"` // compaction has ended the last backup of this process
 

@@ -1,0 +1,127 @@
+package servercmd
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/internal/testkit/tier"
+	"nova/prod/s2"
+)
+
+// devicesScale leaves a star the rows of one stream a second.
+const devicesScale = 500
+
+func scaleAbsorbs(a *agedServer) { a.config.Dials.AbsorbRate /= devicesScale }
+
+// slowRewrites makes a round take longer than an absorb, as at the whole size. A round that overtook the absorb
+// of its last batch would rewrite streams twice.
+func slowRewrites(a *agedServer) {
+	a.config.Dials.MemberWidth = 1
+	a.config.S3.URL, _ = a.stores.Serve(a.meter.before(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/"+settledPrefix) {
+			time.Sleep(3 * time.Second)
+		}
+		a.stores.S3Handler.ServeHTTP(w, r)
+	})))
+}
+
+// devices is a part of so many streams, which get so many appends a second in turn. Those of five seconds share a slot.
+func devices(streams, perSecond int) *agedLoad {
+	l := &agedLoad{name: "device", streams: streams / devicesScale, bytes: 100}
+	l.next = func(n int, _ *rand.Rand) (int, time.Duration) {
+		if n%(5*perSecond/devicesScale) == 0 {
+			return n % l.streams, 5 * time.Second
+		}
+		return n % l.streams, 0
+	}
+	return l
+}
+
+// sustained is a load of devices with a restart after ten minutes, and its budgets at the whole size.
+type sustained struct {
+	flags              string
+	streams, perSecond int
+	long               time.Duration
+	spanRows, rewrites float64 // at the peak; a second
+}
+
+func (s sustained) run(t *testing.T) {
+	time.Sleep(aDay - 10*time.Minute)
+	a, load := newAgedServer(t, onBucket+s.flags, devicesScale, scaleAbsorbs, slowRewrites), devices(s.streams, s.perSecond)
+	load.begin(a)
+	a.live(listOf(load), s.long)
+	period := agedPeriod{after: a.meter.read()}
+	a.atMost(s.spanRows, "span rows", devicesScale*float64(period.after.spanRows))
+	a.atMost(s.rewrites, "rewrites a second", devicesScale*period.sent("PUT", settledPrefix)/s.long.Seconds())
+	load.readBack(a)
+}
+
+// Each batch has far more streams than its marker suggests.
+func TestRoundsBeginBeforeRowsOutgrowTheMemory(t *testing.T) {
+	tier.Computing(t)
+	synctest.Test(t, sustained{"", 80_000, 2000, 12 * time.Minute, 800_000, 270}.run)
+}
+
+func TestRowsAndRewritesStayBoundedForHours(t *testing.T) {
+	tier.Soak(t)
+	const long = 2 * time.Hour
+	for name, s := range map[string]sustained{
+		"shared rows": {"", 20_000, 4000, long, 600_000, 21},
+		"capacity":    {"", 80_000, 1000, long, 700_000, 150},
+		"twice that":  {"", 80_000, 2000, long, 800_000, 270},
+		"long window": {withWeek, 80_000, 1000, long, 700_000, 150},
+	} {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, s.run) })
+	}
+}
+
+// Simulated time has no memory, so the test sets the heap.
+func TestAShortageOfMemoryCostsOnlyTheExcess(t *testing.T) {
+	tier.Computing(t)
+	synctest.Test(t, func(t *testing.T) {
+		const advice = "raise --memory-mib to 4, or move to PostgreSQL" // twice its part of 1,024
+		a := newAgedServer(t, onBucket, devicesScale, scaleAbsorbs, func(a *agedServer) { a.config.Heap = func() int64 { return 80 } })
+		load := devices(80_000, 0)
+		load.begin(a)
+		// burst appends to every stream at once, and then repeatedly to one that it has reached.
+		burst := func() int64 {
+			var refused, reached atomic.Int64
+			var clients sync.WaitGroup
+			for i := range load.streams {
+				clients.Go(func() {
+					switch _, err := a.append(load.nameOf(i), "x"); {
+					case err == nil:
+						reached.Store(int64(i))
+					case s2.HasCode(err, s2.CodeRateLimited) && strings.Contains(err.Error(), advice):
+						refused.Add(1)
+					default:
+						t.Error(err)
+					}
+				})
+			}
+			clients.Wait()
+			_, err := a.append(load.nameOf(int(reached.Load())), "shares a row")
+			a.must(err)
+			time.Sleep(46 * time.Second)
+			return refused.Load()
+		}
+		var refusals []int64
+		for range 10 {
+			refusals = append(refusals, burst())
+		}
+		// No round could free the first rows. The last burst comes after the round.
+		if refusals[2] != 0 || refusals[6] == 0 || refusals[9] != 0 {
+			t.Errorf("the bursts get %v refusals", refusals)
+		}
+		if reasons := fmt.Sprint(a.status().Reasons); !strings.Contains(reasons, advice) {
+			t.Errorf("the status says %s", reasons)
+		}
+	})
+}
