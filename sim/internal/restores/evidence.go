@@ -18,6 +18,7 @@ import (
 type evidence struct {
 	buckets  *world.World
 	lost     *world.Object
+	newest   keys.Backup
 	backedUp map[string]string        // the rows of the newest backup
 	logged   map[string]backup.Change // the newest change of each row since
 
@@ -26,9 +27,9 @@ type evidence struct {
 }
 
 func (c *Cluster) evidenceIn(w *world.World, lost *world.Object) *evidence {
-	e := &evidence{buckets: w, lost: lost, backedUp: map[string]string{}, logged: map[string]backup.Change{}}
-	e.star, e.epoch, e.slot, _ = keys.ParseSlot(lost.Key)
 	newest := c.backups(w).Backups[0]
+	e := &evidence{buckets: w, lost: lost, newest: newest, backedUp: map[string]string{}, logged: map[string]backup.Change{}}
+	e.star, e.epoch, e.slot, _ = keys.ParseSlot(lost.Key)
 	for part := uint32(0); eachRow(w, newest.Part(part), func(row core.Row) { e.backedUp[row.Key] = row.Val }); {
 		part++
 	}
@@ -100,6 +101,7 @@ func (c *Cluster) judgeLoss(w *world.World, e *evidence, report *restore.Report,
 	var gone []*world.Object
 	switch {
 	case e.star == "":
+		c.judgeLostCreations(e, report, when)
 	case e.provesSlot(c.Dials.Shards):
 		c.Count.Restores.Proven++
 		gone = []*world.Object{e.lost}
@@ -112,7 +114,7 @@ func (c *Cluster) judgeLoss(w *world.World, e *evidence, report *restore.Report,
 	c.judge.JudgePast(w, slices.DeleteFunc(c.ackedChunks(), func(a *checks.Chunk) bool {
 		return isInAny(gone, a) && !isSilentGap(&w.Meta, a, report)
 	}), when)
-	c.judgeStreamsAfterLoss(w, e, report, when)
+	c.judgeStreamsAfterLoss(w, e, when)
 }
 
 func isInAny(slots []*world.Object, a *checks.Chunk) bool {
@@ -132,9 +134,8 @@ func isSilentGap(m *world.Meta, a *checks.Chunk, report *restore.Report) bool {
 }
 
 // judgeStreamsAfterLoss judges which streams exist, because JudgePast sees only the live ones. A stream may
-// vanish or return only if the buckets lack its creation or deletion. Its records prove the first, and a later
-// stream of its name the second.
-func (c *Cluster) judgeStreamsAfterLoss(w *world.World, e *evidence, report *restore.Report, when string) {
+// vanish or return only if the buckets lack its creation or deletion. A later stream of its name proves the deletion.
+func (c *Cluster) judgeStreamsAfterLoss(w *world.World, e *evidence, when string) {
 	seemsLive := func(s *Stream) bool {
 		stream, err := format.DecodeStream(e.value(keys.Stream(s.id)))
 		return err == nil && !stream.Deleted
@@ -146,14 +147,24 @@ func (c *Cluster) judgeStreamsAfterLoss(w *world.World, e *evidence, report *res
 			continue
 		}
 		isReplaced := slices.ContainsFunc(c.streams, func(o *Stream) bool { return o != s && o.name == s.name && seemsLive(o) })
-		switch {
-		case live != seemsLive(s), live && isReplaced:
+		if live != seemsLive(s) || (live && isReplaced) {
 			c.BreakLaw(law.Acked, "%s: stream %d %s", when, s.id, why)
-		case !live && len(c.chunks.Acked(s.id)) > 0:
-			c.Count.Restores.Proven++
-			if report.Losses == nil {
-				c.BreakLaw(law.Acked, "%s reports no loss, although slots have records of stream %d, which %s", when, s.id, why)
-			}
+		}
+	}
+}
+
+// judgeLostCreations requires a report if only the lost log object knew of a stream whose records are in slots.
+func (c *Cluster) judgeLostCreations(e *evidence, report *restore.Report, when string) {
+	if e.lost.Key < keys.LogEnd(e.newest.Generation, e.newest.Rev) {
+		return
+	}
+	for _, id := range c.streamsWithRecords(e.lost, e.newest.Rev) {
+		if e.value(keys.Stream(id)) != "" {
+			continue
+		}
+		c.Count.Restores.Proven++
+		if report.Losses == nil {
+			c.BreakLaw(law.Acked, "%s reports no loss, although it drops the acknowledged records of stream %d", when, id)
 		}
 	}
 }

@@ -55,6 +55,10 @@ func (c *Cluster) followLosses(change *world.Change) {
 	case strings.HasPrefix(change.Key, keys.ManifestsPrefix) && change.Key > t.manifest && t.uncovered != nil:
 		random := rand.New(rand.NewPCG(uint64(c.Now()), uint64(c.Count.Effects)))
 		c.tryLoss(change, t.uncovered[random.IntN(len(t.uncovered))], c.Options.LossyRestores)
+		ofStreams := slices.DeleteFunc(slices.Clone(t.otherLogs), func(o *world.Object) bool { return c.streamsWithRecords(o, 0) == nil })
+		if len(ofStreams) > 0 && random.IntN(2) == 0 {
+			t.otherLogs = ofStreams
+		}
 		if t.otherLogs != nil {
 			c.tryLoss(change, t.otherLogs[random.IntN(len(t.otherLogs))], false)
 		}
@@ -72,6 +76,16 @@ func changesIn(o *world.Object) (changes []backup.Change) {
 		}
 	}
 	return changes
+}
+
+// streamsWithRecords returns the streams with acknowledged records whose row a log object changes after a revision.
+func (c *Cluster) streamsWithRecords(o *world.Object, after int64) (ids []uint64) {
+	for _, change := range changesIn(o) {
+		if id, err := keys.ParseStream(change.Key); err == nil && change.Rev > after && len(c.chunks.Acked(id)) > 0 {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // logsDeletion reports whether a log object has a stream's tombstone.
