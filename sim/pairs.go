@@ -123,3 +123,17 @@ func (s *Sim) secondFault(e *Effect) faults.Kind {
 	}
 	return faults.None
 }
+
+// rarePartFault leaves many parts unanswered that save the intact records of a damaged object. Few runs send
+// one while faults are drawn, and its further tries have crash points of their own.
+func (s *Sim) rarePartFault(e *Effect) faults.Kind {
+	if e.Op.Kind != core.KUploadPart || !s.Options.SecondFaults || e.Proc.Role(e.Path) != "auditor" {
+		return faults.None
+	}
+	for _, k := range [...]faults.Kind{faults.LostReply, faults.Dropped, faults.Late} {
+		if s.Plan.Has(k) && s.tape.Chance(1, 3) {
+			return k
+		}
+	}
+	return faults.None
+}

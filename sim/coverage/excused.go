@@ -66,7 +66,6 @@ var CrashPointExcuses = map[string]string{
 	"protocol.commitFindEntry:scan@auditor":                 rareGiveUp,
 	"protocol.commitReadIntent:get@auditor":                 rareGiveUp,
 	"protocol.partConfirmRight:get@auditor":                 rareGiveUp,
-	"protocol.partWait:wait@auditor":                        rareGiveUp,
 	"protocol.publishAbortUpload:abort@auditor":             rareGiveUp,
 	"protocol.publishCondemnOutput:txn@auditor":             rareGiveUp,
 	"protocol.publishConfirmRight:get@auditor":              rareGiveUp,
