@@ -25,7 +25,7 @@ import (
 // Client calls the stars of a cluster. Many may use it at the same time.
 type Client struct {
 	stars    []string
-	http     *http.Client
+	over     http.RoundTripper
 	token    string
 	key      *s2.EncryptionKey
 	cluster  string // the id that servers must have; "": any
@@ -36,8 +36,8 @@ type Client struct {
 	held     func(error)                             // nil: back-pressure is waited out only within the patience
 	waiting  func(cause error, waited time.Duration) // see OnWait; or nil
 
-	turn    atomic.Uint64 // which star is asked, modulo their number
-	reached atomic.Bool   // one of them has answered
+	turn    atomic.Int64 // the index of the star that is asked
+	reached atomic.Bool  // one of them has answered
 	route   route
 }
 
@@ -63,7 +63,7 @@ func OnUndo(undo func(before time.Time, window time.Duration)) Option {
 
 // Over sends requests over a transport. Sessions of appends need one that sends and receives at
 // the same time.
-func Over(t http.RoundTripper) Option { return func(c *Client) { c.http.Transport = t } }
+func Over(t http.RoundTripper) Option { return func(c *Client) { c.over = t } }
 
 // Authorities makes the client trust these certificate authorities, instead of the system's. Like
 // Over it replaces the transport.
@@ -91,7 +91,7 @@ func OnWait(waiting func(cause error, waited time.Duration)) Option {
 // New makes a client of stars: their addresses, with commas between them. The scheme http:// may
 // be left out.
 func New(addresses string, options ...Option) (*Client, error) {
-	c := &Client{http: &http.Client{Transport: newTransport(), CheckRedirect: foreign.KeepMethod}, patience: 20 * time.Second}
+	c := &Client{over: newTransport(), patience: 20 * time.Second}
 	for _, address := range human.Addresses(addresses) {
 		star, err := human.StarURL(address, "http")
 		if err != nil {
@@ -129,13 +129,19 @@ type request struct {
 	body         []byte    // it is sent anew with each attempt
 	upload       io.Reader // instead of body, for a single attempt
 	repeatable   bool      // doing it twice is like doing it once
+	conditional  bool      // it expects a sequence number, so a star refuses to do it twice
 	want         success
 	onHeader     func(http.Header) // is told of each answer, also of a refusal; or nil
+
+	// send sets these for each attempt.
+	server int64 // the index of the star
+	resent bool  // a star may have done it before a redirect: see Client.follow
 }
 
 // send sends a request to one star, once. The caller closes the answer's body.
 func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
-	star := c.stars[c.turn.Load()%uint64(len(c.stars))]
+	r.server, r.resent = c.turn.Load(), false
+	star := c.stars[r.server]
 	upload := r.upload
 	if upload == nil {
 		upload = bytes.NewReader(r.body)
@@ -171,7 +177,7 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	if c.cluster != "" && req.Header.Get(ClusterHeader) != "?" {
 		req.Header.Set(ClusterHeader, c.cluster)
 	}
-	answer, err := c.http.Do(req)
+	answer, err := (&http.Client{Transport: c.over, CheckRedirect: c.follow(r)}).Do(req)
 	switch {
 	case ctx.Err() != nil && err != nil:
 		return nil, fmt.Errorf("%s %s at %s: %w", r.method, r.path, star, context.Cause(ctx))
@@ -263,9 +269,9 @@ func (c *Client) attempt(ctx context.Context, r *request) (answer *http.Response
 	if r.method == http.MethodPost && strings.HasSuffix(r.path, "/records") {
 		within = ackWithin
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, within, errSilent(within))
+	bounded, cancel := context.WithTimeoutCause(ctx, within, errSilent(within))
 	defer cancel()
-	if answer, err = c.send(ctx, r); err == nil {
+	if answer, err = c.send(bounded, r); err == nil {
 		body, err = io.ReadAll(answer.Body)
 		_ = answer.Body.Close()
 	}
@@ -274,7 +280,23 @@ func (c *Client) attempt(ctx context.Context, r *request) (answer *http.Response
 	} else if err == nil {
 		c.route.confirm(answer)
 	}
+	if err != nil && r.resent {
+		err = afterRedirect{err}
+	}
+	c.leaveAfter(ctx, r, err)
 	return answer, body, err
+}
+
+// leaveAfter sends later requests to the next star, if that may do better than the one at which r has failed.
+func (c *Client) leaveAfter(ctx context.Context, r *request, err error) {
+	if err != nil && retryable(err) && ctx.Err() == nil {
+		c.leave(r.server)
+	}
+}
+
+// leave does nothing if another request has left the star already. A slow failure would otherwise lead back to it.
+func (c *Client) leave(server int64) {
+	c.turn.CompareAndSwap(server, (server+1)%int64(len(c.stars)))
 }
 
 // attempts counts how often something was tried in vain.
@@ -286,8 +308,7 @@ type attempts struct {
 	unreached int
 }
 
-// again waits before the next attempt, which goes to the next star. It returns err if there
-// is to be none.
+// again waits before the next attempt. It returns err if there is to be none.
 func (a *attempts) again(ctx context.Context, err error) error {
 	a.count++
 	// A star that is waited for has not failed. With OnWait the patience bounds that too, once each has had a try.
@@ -313,7 +334,6 @@ func (a *attempts) again(ctx context.Context, err error) error {
 	if a.c.waiting != nil {
 		a.c.waiting(err, time.Since(a.first))
 	}
-	a.c.turn.Add(1)
 	pause := min(10*time.Millisecond<<min(a.count, 6), 500*time.Millisecond)
 	if coded := (*s2.Error)(nil); errors.As(err, &coded) && coded.Code == s2.CodeRateLimited {
 		pause = time.Second + rand.N(time.Second/2) // A star's Retry-After, which a session's frames cannot carry.
@@ -346,10 +366,10 @@ func (c *Client) do(ctx context.Context, r *request) (answer *http.Response, bod
 		if answer, body, err = c.attempt(ctx, r); err == nil {
 			return answer, body, nil
 		}
-		if s2.Undecided(err) && !r.repeatable {
+		if isUndecided(err) && !r.repeatable {
 			return nil, nil, fmt.Errorf("%w: %w", r.undecided(), err)
 		}
-		undecided = undecided || r.method != http.MethodGet && s2.Undecided(err)
+		undecided = undecided || (r.method != http.MethodGet && isUndecided(err))
 		if err = a.again(ctx, err); err != nil {
 			if undecided && retryable(err) && !s2.Undecided(err) {
 				err = fmt.Errorf("%w: the last attempt: %w", r.undecided(), err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nova/prod/internal/foreign"
+	"nova/prod/internal/via"
 	"nova/prod/s2"
 )
 
@@ -68,8 +69,11 @@ func (c *Client) notAStar(answer *http.Response, body []byte) error {
 	case http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusRequestHeaderFieldsTooLarge:
 		return err // No wait makes the request shorter.
 	}
+	if foreign.Rewrites(answer) {
+		return err
+	}
 	mayBeStarting := c.waiting != nil && err.Status == http.StatusNotFound
-	if c.route.confirmed.Load() || mayBeStarting {
+	if c.route.isConfirmed() || mayBeStarting {
 		return outage{err}
 	}
 	return err
@@ -80,9 +84,32 @@ type outage struct{ error }
 
 func (o outage) Unwrap() error { return o.error }
 
+// follow returns the CheckRedirect of a request. An error page can redirect too, after a star has done the request. So
+// a change that meets more redirects than its route is known to have goes on only if it cannot take effect twice, and a
+// refusal then decides nothing.
+func (c *Client) follow(r *request) func(*http.Request, []*http.Request) error {
+	return func(next *http.Request, earlier []*http.Request) error {
+		usual := c.route.redirects.Load()
+		mayBeDone := r.method != http.MethodGet && usual != nil && len(earlier) > *usual
+		if mayBeDone && !r.repeatable && !r.conditional {
+			return http.ErrUseLastResponse
+		}
+		r.resent = mayBeDone
+		return foreign.KeepRequest(next, earlier)
+	}
+}
+
+// afterRedirect is the error of a request that an earlier star may have done.
+type afterRedirect struct{ error }
+
+func (a afterRedirect) Unwrap() error { return a.error }
+
+// isUndecided reports whether a change that has failed may have taken effect.
+func isUndecided(err error) bool { return s2.Undecided(err) || errors.As(err, new(afterRedirect)) }
+
 // route is what a client has learned about the way to its stars.
 type route struct {
-	confirmed atomic.Bool // a star itself has answered at one of the addresses
+	redirects atomic.Pointer[int] // the fewest after which a star has answered; nil: none has
 	// halfDuplex says that an answer has passed a proxy that may hold back a request's body, or stop passing it on
 	// once the response has begun. nginx's proxy_pass does one or the other.
 	halfDuplex atomic.Bool
@@ -96,11 +123,12 @@ type route struct {
 // After maxStalls, a client opens no session for sessionPause. One stall proves no proxy: a failover causes it too.
 const maxStalls, sessionPause = 3, 10 * time.Minute
 
-// learn notes what an answer shows. A star sets neither Server nor, without a proxy, Via.
+// learn notes what an answer shows. A star sets no Server, and its own Via only protects older clients.
 func (r *route) learn(answer *http.Response) {
-	named := answer.Header.Get("Server") != "" || answer.Header.Get("Via") != ""
+	hops := strings.Join(answer.Header.Values("Via"), ", ")
+	named := answer.Header.Get("Server") != "" || (hops != "" && hops != via.Value)
 	declared := answer.Header.Get("Nova-Full-Duplex") == "true"
-	if (named && !declared) || isRedirected(answer) { // A session cannot follow a redirect.
+	if (named && !declared) || countRedirects(answer) > 0 { // A session cannot follow a redirect.
 		r.halfDuplex.Store(true)
 	}
 	r.fullDuplex.Store(declared)
@@ -109,13 +137,24 @@ func (r *route) learn(answer *http.Response) {
 
 // confirm notes that an answer is a star's.
 func (r *route) confirm(answer *http.Response) {
-	if !isRedirected(answer) {
-		r.confirmed.Store(true)
+	for n := countRedirects(answer); ; {
+		if old := r.redirects.Load(); (old != nil && *old <= n) || r.redirects.CompareAndSwap(old, new(n)) {
+			return
+		}
 	}
 }
 
-func isRedirected(answer *http.Response) bool {
-	return answer.Request != nil && answer.Request.Response != nil
+// isConfirmed reports whether a star itself has answered at one of the addresses.
+func (r *route) isConfirmed() bool {
+	n := r.redirects.Load()
+	return n != nil && *n == 0
+}
+
+func countRedirects(answer *http.Response) (n int) {
+	for r := answer.Request; r != nil && r.Response != nil; r = r.Response.Request {
+		n++
+	}
+	return n
 }
 
 // countStall takes the count from before the stalled session. Concurrent sessions thus count once: one failover stalls
@@ -142,11 +181,9 @@ func (w *Writer) transmit() (err error) {
 		return err
 	}
 	w.stallsBefore = route.stalls.Load()
-	server := w.s.c.turn.Load()
-	w.stalled, err = w.session()
-	if errors.Is(err, errNoHeader) { // The server may be frozen.
-		w.s.c.turn.CompareAndSwap(server, server+1)
-	}
+	r := &request{method: "POST", path: w.s.path() + "/records", basin: w.s.basin, fields: []string{"Content-Type", s2.Session.ContentType()}, want: frames}
+	w.stalled, err = w.session(r)
+	w.s.c.leaveAfter(w.ctx, r, err)
 	mutilated := s2.HasCode(err, s2.CodeBadFrame) || s2.HasCode(err, s2.CodeBadProto)
 	if w.stalled && (mutilated || w.isIdle()) && w.ctx.Err() == nil {
 		return nil // No batch is undecided, and the next request meets any lasting error again.

@@ -92,7 +92,8 @@ func TestNoProxySplicesTheLargeRecordsOfTwoWriters(t *testing.T) {
 func TestAWriterUsesSessionsWhereTheyPass(t *testing.T) {
 	for h, want := range map[habits]struct{ sessions, singles int64 }{
 		{}:                  {1, 0},
-		{namesClient: true}: {0, 20},
+		{namesClient: true}: {1, 0},
+		{namesItself: true}: {0, 20},
 		{namesClient: true, declares: true, holds: holdsHeader}: {1, 0},
 		{secondHop: true}: {3 + 1, 20}, // It tries again after ten minutes.
 	} {
@@ -126,12 +127,12 @@ func TestOccasionalStallsDoNotEndSessions(t *testing.T) {
 }
 
 func TestAProxysAnswerIsAnOutageOnceAStarHasAnswered(t *testing.T) {
-	for status, isOutage := range map[int64]bool{404: true, 401: true, 200: true, 413: false} {
+	for status, isOutage := range map[int]bool{404: true, 401: true, 200: true, 413: false} {
 		behind(t, habits{}, func(t *testing.T, p *proxy, stream func() *client.Stream) {
 			known := stream()
 			bodies(t, known)
-			p.ownStatus.Store(status)
-			time.AfterFunc(10*time.Second, func() { p.ownStatus.Store(0) })
+			p.own.Store(&ownAnswer{status: status, body: errorPage})
+			time.AfterFunc(10*time.Second, func() { p.own.Store(nil) })
 			if _, err := stream().Tail(t.Context()); err == nil {
 				t.Errorf("a new client waits out %d", status)
 			}

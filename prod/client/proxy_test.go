@@ -67,9 +67,12 @@ func TestARedirectThatChangesTheMethodIsAnError(t *testing.T) {
 	for _, status := range []int{301, 302, 303} {
 		writes, reads := calls(t.Context(), redirect(status))
 		for name, err := range writes {
-			if err == nil || !strings.Contains(err.Error(), "redirects to "+star+"/v1/") || errors.Is(err, client.ErrUndecided) {
+			if err == nil || !strings.Contains(err.Error(), "redirects to "+star+"/v1/") {
 				t.Errorf("%s behind %d: %v", name, status, err)
 			}
+		}
+		if err := writes["Append"]; !errors.Is(err, client.ErrUndecided) { // An error page can redirect.
+			t.Errorf("an append behind %d: %v", status, err)
 		}
 		for name, err := range reads {
 			if err != nil {
@@ -128,7 +131,7 @@ func TestOnlyAStarsResponseIsASuccess(t *testing.T) {
 			w.WriteHeader(c.status)
 			_, _ = io.WriteString(w, c.body)
 		}), client.Patience(-1)))
-		if err := writes["Append"]; c.status/100 == 2 && !errors.Is(err, client.ErrUndecided) {
+		if err := writes["Append"]; c.status != http.StatusRequestEntityTooLarge && !errors.Is(err, client.ErrUndecided) {
 			t.Errorf("an append that is answered by %d and %s may be in: %v", c.status, c.kind, err)
 		}
 		for _, errs := range []map[string]error{writes, reads} {

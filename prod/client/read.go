@@ -86,7 +86,7 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 	return func(yield func([]s2.SequencedRecord, error) bool) {
 		r := &reader{s: s, ask: ask, yield: yield, waitUntil: waitUntil, since: since}
 		for a := (attempts{c: s.c}); ; {
-			if ask.Count != nil && *r.ask.Count == 0 {
+			if r.ask.Count != nil && *r.ask.Count == 0 {
 				return
 			}
 			before := r.heard
@@ -104,6 +104,7 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 			if errors.As(err, &out) && !r.follows() && (r.ask.From != s2.FromSeqNum || r.ask.Start <= out.Tail.SeqNum) {
 				return // There is no such record yet, and nobody waits for one.
 			}
+			s.c.leaveAfter(ctx, r.sent, err)
 			if err = a.again(ctx, err); err != nil {
 				yield(nil, fmt.Errorf("read stream %s/%s: %w", s.basin, s.name, err))
 				return
@@ -123,8 +124,10 @@ type reader struct {
 	s     *Stream
 	ask   s2.Read // what is still to come
 	yield func([]s2.SequencedRecord, error) bool
-	heard int    // frames
-	id    string // of the stream, so that a read does not go on in a successor of the same name
+	sent  *request // of the last session
+	heard int      // frames
+	cuts  int      // sessions that have ended in order, but may have been cut off
+	id    string   // of the stream, so that a read does not go on in a successor of the same name
 
 	generation string      // of the cluster, in which the position is valid; "": unknown
 	last       *lastRecord // nil: the read has passed none
@@ -136,10 +139,25 @@ type reader struct {
 
 func (r *reader) follows() bool { return *r.ask.Wait > 0 }
 
-// mayBeCutOff reports whether the orderly end of a session may be a proxy's doing.
+// mayBeCutOff reports whether the orderly end of a session may be a proxy's doing. One that speaks HTTP/1.0 to a star
+// takes its death for the end of the response, and need not name itself.
 func (r *reader) mayBeCutOff(complete bool) bool {
 	endless := r.follows() && r.ask.Until == nil
-	return endless || (!complete && r.s.c.route.halfDuplex.Load())
+	return endless || !complete
+}
+
+// resume says how to go on after such an end. If the read is complete, the next session is empty.
+func (r *reader) resume(ctx context.Context, gave bool) error {
+	r.cuts++
+	if r.cuts == 2 && !r.follows() { // A slow caller might never reach a tail that moves.
+		if tail, _, err := r.s.tail(ctx, "If-Match", cmp.Or(r.id, "*")); err == nil && tail.SeqNum >= r.ask.Start {
+			r.ask.Count = new(min(tail.SeqNum-r.ask.Start, *cmp.Or(r.ask.Count, &tail.SeqNum)))
+		}
+	}
+	if gave || r.cuts == 1 {
+		return errAskAgain
+	}
+	return errors.New("the proxy has ended the session")
 }
 
 // session reads until the star ends the session.
@@ -156,11 +174,12 @@ func (r *reader) session(ctx context.Context) error {
 		}
 	}
 	var generation string
-	answer, err := r.s.c.send(ctx, &request{
+	r.sent = &request{
 		method: "GET", path: r.s.path() + "/records", query: r.ask.Query(), basin: r.s.basin,
 		fields: []string{"Content-Type", s2.Session.ContentType(), "If-Match", cmp.Or(r.id, "*")}, want: frames,
 		onHeader: func(h http.Header) { generation = h.Get(s2.GenerationHeader) },
-	})
+	}
+	answer, err := r.s.c.send(ctx, r.sent)
 	if r.isRestored(generation) {
 		if mute.Stop(); err == nil {
 			_ = answer.Body.Close() // It would count as an open request of the tenant.
@@ -178,13 +197,10 @@ func (r *reader) session(ctx context.Context) error {
 		f, err := s2.ReadFrame(answer.Body, nil)
 		mute.Stop()
 		switch {
+		case errors.Is(err, io.EOF) && r.ask.Count != nil && *r.ask.Count == 0:
+			return nil
 		case errors.Is(err, io.EOF) && r.mayBeCutOff(complete):
-			// A proxy that speaks HTTP/1.0 to a star takes its death for the end of the response.
-			// If the read is complete, the next session is empty.
-			if gave {
-				return errAskAgain
-			}
-			return errors.New("the proxy has ended the session")
+			return r.resume(ctx, gave)
 		case errors.Is(err, io.EOF) && r.skipped:
 			return errAskAgain
 		case errors.Is(err, io.EOF):

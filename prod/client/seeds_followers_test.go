@@ -38,7 +38,7 @@ func (s *proxySeed) addFollower() {
 	if f.count < math.MaxUint64 {
 		options = append(options, client.Count(f.count))
 	}
-	if !s.proxy.endsPolitely && s.Below("has an end", 2) == 1 { // Such a read cannot tell an unnamed proxy's cut from its end.
+	if s.Below("has an end", 2) == 1 {
 		options = append(options, client.Until(time.Now().Add(time.Hour)))
 	}
 	s.followers = append(s.followers, f)
@@ -84,7 +84,7 @@ func (s *proxySeed) restoreCopy() {
 		timestamp++
 	}
 	s.kill(serverNames...)
-	s.proxy.ownStatus.Store(http.StatusNotFound)
+	s.proxy.own.Store(&ownAnswer{status: http.StatusNotFound})
 	s.store = newMemoryStore(s.Case, s.store.generation+1)
 	s.startAll()
 	s.must(s.direct.Create(s.ctx, s2.StreamConfig{}))
@@ -96,7 +96,7 @@ func (s *proxySeed) restoreCopy() {
 		batch.Records = append(batch.Records, client.Record{Timestamp: &r.Timestamp})
 	}
 	s.must(errorOf(s.direct.Append(s.ctx, batch)))
-	s.proxy.ownStatus.Store(0)
+	s.proxy.own.Store(nil)
 	time.Sleep(30 * time.Second)
 	s.judgeFollowers(passed, client.ErrDiverged)
 }

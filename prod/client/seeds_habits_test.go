@@ -7,7 +7,9 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/http/httputil"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -48,9 +50,12 @@ const idleLimit = 7300 * time.Millisecond
 // proxy passes each request to the host that it names, in simulated time.
 type proxy struct {
 	habits
-	dial      dialFunc     // leads to the proxy
-	ownStatus atomic.Int64 // unless 0, it answers every new request itself
-	reverse   *httputil.ReverseProxy
+	dial    dialFunc // leads to the proxy
+	reverse *httputil.ReverseProxy
+
+	own         atomic.Pointer[ownAnswer] // unless nil, it answers every new request
+	nextAck     atomic.Pointer[ownAnswer] // unless nil, it replaces the next answer to an append outside a session
+	cleansPaths atomic.Bool
 
 	sessions, singles atomic.Int64 // appends
 }
@@ -90,8 +95,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if isSession && p.fullDuplex {
 		w.Header().Set("Connection", "close")
 	}
-	if status := int(p.ownStatus.Load()); status != 0 {
-		http.Error(w, http.StatusText(status), status)
+	if p.answersItself(w, r) {
 		return
 	}
 	ctx, cut := context.WithCancel(r.Context())
@@ -124,6 +128,20 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}()
 	p.reverse.ServeHTTP(x, r)
 	_ = x.pass() // An error means that the client has gone.
+}
+
+func (p *proxy) answersItself(w http.ResponseWriter, r *http.Request) bool {
+	answer := p.own.Load()
+	if isSingleAppend := r.ContentLength > 0 && strings.HasSuffix(r.URL.Path, "/records"); answer == nil && isSingleAppend {
+		if answer = p.nextAck.Swap(nil); answer != nil {
+			p.reverse.ServeHTTP(httptest.NewRecorder(), r)
+		}
+	}
+	if answer != nil {
+		answer.ServeHTTP(w, r)
+		return true
+	}
+	return p.cleansPaths.Load() && redirectToCleanPath(w, r)
 }
 
 // exchange is a request's body and its response. It is no http.Flusher, so only the handler's goroutine writes.

@@ -43,6 +43,8 @@ func TestSeedsBehindAProxy(t *testing.T) {
 		c.WaitingStep("compete", 1, s.compete)
 		c.WaitingStep("follow", 1, s.addFollower)
 		c.WaitingStep("lose the route", 1, s.loseRoute)
+		c.WaitingStep("replace an acknowledgement", 2, s.replaceAck)
+		c.WaitingStep("redirect to clean paths", 1, s.cleanPaths)
 		c.WaitingStep("restore", 1, s.restore)
 		c.WaitingStep("pause", 1, s.pause)
 		c.OneOf("at first", map[string]func(){"append": s.append, "compete": s.compete})
@@ -297,7 +299,7 @@ func (s *proxySeed) crash() {
 	s.kill(steptest.Pick(s.Case, "servers", serverNames, serverNames[:1], serverNames[1:])...)
 	s.pipe.add(1)
 	s.pause()
-	s.proxy.ownStatus.Store(0)
+	s.proxy.own.Store(nil)
 	s.startAll()
 	s.flush(s.pipe)
 	time.Sleep(time.Second) // Every client is back before the next outage.
@@ -305,7 +307,7 @@ func (s *proxySeed) crash() {
 
 func (s *proxySeed) loseRoute() {
 	s.pause() // By then every client has heard from a star.
-	s.proxy.ownStatus.Store(steptest.Pick[int64](s.Case, "status", 404, 502, 403, 200))
+	s.proxy.own.Store(s.drawAnswer())
 	s.crash()
 }
 
@@ -364,7 +366,7 @@ func (s *proxySeed) judgeSessions() {
 	}
 	s.must(w.Close())
 	sessions, singles = s.proxy.sessions.Load()-sessions, s.proxy.singles.Load()-singles
-	isKnownProxy, passes := (h.namesItself || h.namesClient) && !h.declares, h.holds == holdsNothing && !h.drops()
+	isKnownProxy, passes := h.namesItself && !h.declares, h.holds == holdsNothing && !h.drops()
 	switch {
 	case isKnownProxy && s.proxy.sessions.Load() > 0, sessions > 3, took > 17*time.Second:
 		s.Fatalf("sessions must be avoided where they may not pass: 8 records take %d sessions and %v", sessions, took)

@@ -23,6 +23,7 @@ func TestSeedsOfAWritersSpeed(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		either := func(label string) bool { return c.Below(label, 2) == 1 }
 		h := habits{fullDuplex: true, declares: either("declares"), namesItself: either("names itself"), secondHop: either("second hop")}
+		h.namesClient = either("names the client")
 		if h.declares {
 			h.holds = steptest.Pick(c, "holds", holdsNothing, holdsHeader)
 		}

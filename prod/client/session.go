@@ -26,7 +26,7 @@ var errNoHeader = errors.New("the session's response has not begun")
 // halves of two batches can then form a valid one. So no batch is sent before the response's header. The exception is
 // a proxy that declares Nova-Full-Duplex, since nginx 1.22 holds the header back until the first acknowledgement. It
 // gets one batch, and no other that could complete it before that acknowledgement.
-func (w *Writer) session() (stalled bool, err error) {
+func (w *Writer) session(r *request) (stalled bool, err error) {
 	ctx, cancel := context.WithCancelCause(w.ctx)
 	body, up := io.Pipe()
 	context.AfterFunc(ctx, func() { _ = body.Close() }) // net/http does not give up a request while it waits for its body.
@@ -53,10 +53,8 @@ func (w *Writer) session() (stalled bool, err error) {
 		w.sendOnlyOne()
 		running.Go(func() { w.upload(up) })
 	}
-	answer, err := w.s.c.send(ctx, &request{
-		method: "POST", path: w.s.path() + "/records", basin: w.s.basin, upload: body,
-		fields: []string{"Content-Type", s2.Session.ContentType()}, want: frames,
-	})
+	r.upload = body
+	answer, err := w.s.c.send(ctx, r)
 	if err == nil {
 		defer func() { _ = answer.Body.Close() }()
 	}

@@ -220,7 +220,7 @@ func (s *Stream) append(ctx context.Context, in *s2.AppendInput, repeatable bool
 func (s *Stream) appendRequest(in *s2.AppendInput) *request {
 	proto := s2.Protobuf.ContentType()
 	r := &request{
-		method: "POST", path: s.path() + "/records", basin: s.basin, body: in.EncodeProto(),
+		method: "POST", path: s.path() + "/records", basin: s.basin, body: in.EncodeProto(), conditional: in.MatchSeqNum != nil,
 		fields: []string{"Content-Type", proto, "Accept", proto}, want: success{media: s2.Protobuf},
 	}
 	if in.Skip > 0 {

@@ -34,7 +34,7 @@ func (c *Client) listTails(ctx context.Context, basin string, l s2.List) (page s
 		if !ignored && !s2.HasCode(err, s2.CodeBadQuery) {
 			return page, err
 		}
-		c.turn.Add(1)
+		c.leave(r.server)
 	}
 	return page, errNoTails
 }

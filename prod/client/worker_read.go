@@ -42,7 +42,6 @@ func (c *Client) readBacklog(ctx context.Context, basin string, b *backlog, p po
 		most := sizes.Limit[uint64](s2.MaxBatchRecords, 2) >> (2 * b.failures) // A shorter read may succeed.
 		ask.Start, *ask.Count = p.Next, max(1, min(most, minTail(b.StreamTail)-p.Next))
 	}
-	server := c.turn.Load()
 	_, body, err := c.attempt(ctx, &request{
 		method: "GET", path: c.Stream(basin, b.Name).path() + "/records", query: ask.Query(), basin: basin, want: success{media: s2.Protobuf},
 		fields: []string{
@@ -51,9 +50,6 @@ func (c *Client) readBacklog(ctx context.Context, basin string, b *backlog, p po
 		},
 	})
 	if err != nil {
-		if retryable(err) {
-			c.turn.CompareAndSwap(server, server+1)
-		}
 		return readResult{of: b, err: err}
 	}
 	batch, err := s2.DecodeReadBatch(body)

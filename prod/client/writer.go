@@ -22,7 +22,7 @@ const calm = time.Second
 // can end the Writer with ErrUndecided. It knows its own records by what is in them: if several append
 // to one stream, let no record of one be like a record of another.
 //
-// Behind an HTTP proxy that it or the server notices, a Writer sends one batch at a time, unless the
+// Behind an HTTP proxy that names itself, a Writer sends one batch at a time, unless the
 // proxy adds the header Nova-Full-Duplex: true. It also does so where sessions stall.
 type Writer struct {
 	s     *Stream
@@ -304,13 +304,13 @@ func retimed(records []Record, first, last uint64) (n uint64) {
 func (w *Writer) settle(err error) (_ error, hopeless bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if err != nil && isUndecided(err) {
+		for _, p := range w.queue[:w.sent] {
+			p.risk = true
+		}
+	}
 	var moved *Moved
 	if !errors.As(err, &moved) {
-		if err != nil && s2.Undecided(err) {
-			for _, p := range w.queue[:w.sent] {
-				p.risk = true
-			}
-		}
 		return err, w.others && len(w.queue) > 0 && w.queue[0].risk
 	}
 	if w.queue[0].risk {

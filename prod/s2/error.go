@@ -59,14 +59,20 @@ func (e *Error) Retryable() bool {
 }
 
 // Undecided reports whether an append that was answered so may be in the stream
-// all the same, or come in yet.
+// all the same, or come in yet. The same holds for any other change.
+//
+// Only a star's refusal decides that, which is a known code with its status: a
+// proxy's error page can replace an acknowledgement by any status. The exceptions
+// are those by which a proxy refuses a request's size or rate before it passes it on.
 func (e *Error) Undecided() bool {
-	switch e.Code {
-	case CodeHotServer, CodeNotImplemented:
+	switch e.Status {
+	case http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusTooManyRequests, http.StatusRequestHeaderFieldsTooLarge:
 		return false
 	}
-	// With a status of success, a proxy may have changed a star's acknowledgement.
-	return e.Status >= 500 || e.Status == http.StatusRequestTimeout || e.Status/100 == 2
+	if e.Code == CodeHotServer || e.Code == CodeNotImplemented {
+		return false
+	}
+	return e.Status >= 500 || e.Status != statuses[e.Code]
 }
 
 // Undecided reports whether an append that ended with err may be in the stream all the

@@ -1,9 +1,13 @@
 package soak
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,25 +19,24 @@ import (
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
+	"nova/prod/front"
+	"nova/prod/front/memory"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
 
-// Behind each real proxy, with its plainest configuration, nova stream append stores exactly what it is given. Behind
-// Traefik, so does that of release 0.10, which only the server's Via protects.
+// Behind each real proxy, with its plainest configuration, nova stream append stores exactly what it is given. So do
+// those of releases 0.10 and 0.11. Behind Traefik, only the server's Via protects that of 0.10.
 func TestRecordsPassPlainProxiesUnchanged(t *testing.T) {
 	tier.Soak(t)
 	nova := novabin.Current(t)
+	binaries := map[string]novabin.Binary{"current": nova, "0.10": novabin.Release(t, novabin.Workers), "0.11": novabin.Release(t, novabin.Exec)}
 	for _, program := range fleet.PlainProxies {
 		t.Run(program, func(t *testing.T) {
 			f, server := plainServer(t)
 			url := f.PlainProxy(program, server)
 			must(t, server.Start(nova))
 			awaitRoute(t, url)
-			binaries := map[string]novabin.Binary{"current": nova}
-			if program == "traefik" {
-				binaries["0.10"] = novabin.Release(t, novabin.Workers)
-			}
 			for name, binary := range binaries {
 				p := commandProducer{binary, url, f.Client(time.Minute, server)}
 				t.Run(name+"/uploads", p.uploads)
@@ -42,6 +45,45 @@ func TestRecordsPassPlainProxiesUnchanged(t *testing.T) {
 			}
 			server.Stop()
 		})
+	}
+}
+
+// The server acknowledges nothing before the request has ended, so all that the request has is in flight at once.
+func TestHAProxysForwardforKeepsBatchesInFlight(t *testing.T) {
+	tier.Soak(t)
+	const batches = 20
+	for _, option := range []string{"", "option forwardfor"} {
+		api, received := front.New(front.Config{Service: memory.New(client.DefaultBasin)}), make(chan int, 2*batches)
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if forwarded := r.Header.Get("X-Forwarded-For") != ""; forwarded != (option != "") {
+				t.Errorf("with %q, the request has the header %v", option, r.Header)
+			}
+			if r.Header.Get("Content-Type") != s2.Session.ContentType() {
+				api.ServeHTTP(w, r)
+				return
+			}
+			w.Header().Set("Content-Type", s2.Session.ContentType())
+			control, request, acks := http.NewResponseController(w), &bytes.Buffer{}, httptest.NewRecorder()
+			frames := 0
+			for err := errors.Join(control.EnableFullDuplex(), control.Flush()); err == nil; frames++ {
+				_, err = s2.ReadFrame(io.TeeReader(r.Body, request), nil)
+			}
+			received <- frames - 1
+			r.Body = io.NopCloser(request)
+			api.ServeHTTP(acks, r)
+			_, _ = acks.Body.WriteTo(w) // The writer reports a failure.
+		}))
+		t.Cleanup(server.Close)
+		c, err := client.New(fleet.WithoutStores(t).PlainProxy("haproxy", &fleet.Process{URL: server.URL}, option))
+		must(t, err)
+		w := commandProducer{direct: c}.create(t, "s").Writer(t.Context())
+		for range batches {
+			must(t, w.Add(client.Bytes(make([]byte, 600_000)))) // No two fit into a batch.
+		}
+		must(t, w.Close())
+		if len(received) != 1 || <-received != batches {
+			t.Errorf("with %q, the %d batches were not all in flight at once", option, batches)
+		}
 	}
 }
 

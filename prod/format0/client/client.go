@@ -36,7 +36,7 @@ func New(address string) (*Client, error) {
 	if err != nil || u.Host == "" {
 		return nil, fmt.Errorf("%q is no address of a star: give one like http://127.0.0.1:7070", address)
 	}
-	return &Client{base: strings.TrimSuffix(u.String(), "/"), http: &http.Client{CheckRedirect: foreign.KeepMethod}}, nil
+	return &Client{base: strings.TrimSuffix(u.String(), "/"), http: &http.Client{CheckRedirect: foreign.KeepRequest}}, nil
 }
 
 // call sends a request and returns the body of its answer, which the caller

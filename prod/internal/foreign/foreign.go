@@ -11,21 +11,7 @@ import (
 	"unicode/utf8"
 
 	"nova/internal/human"
-	"nova/prod/s2"
 )
-
-// KeepMethod is a CheckRedirect that follows no redirect that changes the method. Such a redirect
-// turns a write into a GET, whose success would pass for the write's. Nor does it take an encryption key
-// to another server.
-func KeepMethod(next *http.Request, via []*http.Request) error {
-	const most = 10
-	first := via[0]
-	leaksKey := first.Header.Get(s2.EncryptionKeyHeader) != "" && (next.URL.Scheme != first.URL.Scheme || next.URL.Host != first.URL.Host)
-	if next.Method != first.Method || leaksKey || len(via) >= most {
-		return http.ErrUseLastResponse
-	}
-	return nil
-}
 
 // IsPage reports whether a response is a web page. The API has none.
 func IsPage(answer *http.Response) bool {
@@ -69,6 +55,9 @@ func excerpt(body []byte) string {
 func remedy(answer *http.Response) string {
 	target, err := answer.Location()
 	switch status := answer.StatusCode; {
+	case Rewrites(answer):
+		return fmt.Sprintf("A proxy changes the request's path or query by a redirect to %.200s, which could name another stream, so the request was not sent there: "+
+			"let the proxy keep %%2F and repeated slashes", target.EscapedPath())
 	case status/100 == 3 && err == nil:
 		target.RawQuery = "" // That of a sign-in page is long, and may hold a secret.
 		return fmt.Sprintf("It redirects to %.200s, and the request was not sent there: if that is a star, use its address", target.Redacted())

@@ -12,8 +12,8 @@ import (
 var PlainProxies = []string{"traefik", "caddy", "nginx", "haproxy"}
 
 // PlainProxy starts an HTTP proxy before a server, with the least configuration that keeps it on loopback, and returns
-// its URL. It skips the test if the program is neither on PATH nor installed by .ci/emulators.
-func (f *Fleet) PlainProxy(program string, server *Process) string {
+// its URL. HAProxy also gets some options. It skips the test if the program is neither on PATH nor installed by .ci/emulators.
+func (f *Fleet) PlainProxy(program string, server *Process, options ...string) string {
 	cache, err := os.UserCacheDir()
 	must(f.tb, err)
 	f.tb.Setenv("PATH", os.Getenv("PATH")+":"+filepath.Join(cache, "nova/proxies/env/bin"))
@@ -38,7 +38,7 @@ func (f *Fleet) PlainProxy(program string, server *Process) string {
 	case "nginx":
 		args = []string{"-e", "stderr", "-c", file("nginx.conf", "%sserver { listen %s; location / { proxy_pass %s; } } }\n", f.nginxPreamble(), address, server.URL)}
 	case "haproxy":
-		args = []string{"-db", "-f", file("haproxy.cfg", "listen nova\n bind %s\n mode http\n server nova %s\n", address, upstream)}
+		args = []string{"-db", "-f", file("haproxy.cfg", "listen nova\n bind %s\n mode http\n server nova %s\n %s\n", address, upstream, strings.Join(options, "\n "))}
 	}
 	f.startBalancer(address, program, args...)
 	return "http://" + address
