@@ -57,6 +57,8 @@ type pair struct {
 	store   *memory.Service
 	servers map[string]*server
 	stop    map[string]context.CancelFunc
+	stars   http.RoundTripper
+	proxy   innerProxy // nil: none
 
 	mu        sync.Mutex
 	leader    string
@@ -72,6 +74,7 @@ func newPair(t *testing.T) *pair {
 	p := &pair{t: t, store: serviceWith(t, "x"), servers: map[string]*server{}, stop: map[string]context.CancelFunc{}, endTerm: func() {}}
 	p.moveTo("a")
 	meta, stars := &rosterRows{}, front.StarTransport(nil).(*http.Transport)
+	p.stars = stars
 	stars.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		return p.servers[strings.TrimSuffix(address, ":80")].dial(ctx, network, address)
 	}
@@ -82,9 +85,17 @@ func newPair(t *testing.T) *pair {
 		ending, stop := context.WithCancel(context.Background())
 		t.Cleanup(stop)
 		p.stop[name] = stop
-		p.servers[name] = serveOverPipes(t, front.Config{Service: pairService{p.store, p, name}, Roster: r, Stars: stars, Ending: ending})
+		p.servers[name] = serveOverPipes(t, front.Config{Service: pairService{p.store, p, name}, Roster: r, Stars: p, Ending: ending})
 	}
 	return p
+}
+
+// RoundTrip is the link between the servers.
+func (p *pair) RoundTrip(r *http.Request) (*http.Response, error) {
+	if p.proxy != nil {
+		return p.proxy(r, p.stars)
+	}
+	return p.stars.RoundTrip(r)
 }
 
 func (p *pair) moveTo(leader string) {
@@ -227,7 +238,7 @@ func TestReadsGoOnAtTheNextLeader(t *testing.T) {
 				if got := fmt.Sprintf("%s", recordBody.FindAll(body, -1)); got != want || err != nil || answer.StatusCode != 200 || bytes.Contains(body, []byte(`"code"`)) {
 					t.Errorf("status %d, %v, %q: want %s", answer.StatusCode, err, body, want)
 				}
-				if seen := fmt.Sprint(answer.Header, answer.Trailer); strings.Contains(seen, "Nova-Rest") || strings.Contains(seen, "Nova-Receiver") {
+				if seen := fmt.Sprint(answer.Header, answer.Trailer); regexp.MustCompile("Nova-(Rest|Receiver|Pieces)").MatchString(seen) {
 					t.Errorf("the client sees what is meant for servers: %s", seen)
 				}
 			})

@@ -63,7 +63,8 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 
 // readHere serves a read from a stream that this server leads.
 func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s openStream, ask s2.Read, e s2.Encoding) (_ forward.Rest, err error) {
-	ctx, out := r.Context(), h.newOutput(w, r, e)
+	answer := forward.NewReadWriter(w, r)
+	ctx, out := r.Context(), h.newOutput(answer, r, e)
 	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: h.countRead(at, out), cost: 4}
 	d.single = e.Media == s2.JSON || e.Media == s2.Protobuf
 	d.headOnly = r.Method == http.MethodHead && !d.single // A batch is read all the same, for its length.
@@ -90,15 +91,18 @@ func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s
 		err = cmp.Or(lapsed(ctx), err)
 	}
 	if rest := d.handOn(r, e.Media, began, err); rest != "" {
-		return rest.Return(w, r, out.started())
+		return answer.Return(rest, out.started())
 	}
-	if err == nil || !out.started() {
+	if !out.started() {
 		return "", err
 	}
-	if !forward.DidNothing(err) { // Otherwise only the last try counts.
-		h.logFailure(r, err)
+	if err != nil {
+		if !forward.DidNothing(err) { // Otherwise only the last try counts.
+			h.logFailure(r, err)
+		}
+		out.fail(err)
 	}
-	out.fail(err)
+	answer.Complete()
 	return "", nil
 }
 

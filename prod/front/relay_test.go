@@ -104,7 +104,7 @@ func TestAnIdleSessionIsAnsweredWhenItsLeaderDiesFirst(t *testing.T) {
 
 // Long lines cannot be repeated at another leader once they are sent.
 func TestLongLinesWaitUntilTheirLeaderReads(t *testing.T) {
-	for _, status := range []int{http.StatusOK, http.StatusUnauthorized, http.StatusBadGateway} {
+	for _, status := range []int{http.StatusOK, http.StatusUnauthorized, http.StatusRequestEntityTooLarge} {
 		synctest.Test(t, func(t *testing.T) {
 			lines := strings.NewReader(strings.Repeat("a line\n", 20_000))
 			leader := overPipes(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -113,6 +113,9 @@ func TestLongLinesWaitUntilTheirLeaderReads(t *testing.T) {
 					_, _ = io.Copy(io.Discard, r.Body) // What is unread is checked below.
 				}
 				w.WriteHeader(status)
+				if status == http.StatusUnauthorized {
+					_, _ = io.WriteString(w, `{"code":"authn","message":"no token"}`) // The status is checked below.
+				}
 			}))
 			service, stars := serviceWith(t, "y"), front.StarTransport(nil).(*http.Transport)
 			service.Elsewhere, stars.DialContext = func(front.Address) string { return leader.URL }, leader.dial

@@ -363,8 +363,22 @@ func (r *reader) checkFrom(stored []s2.SequencedRecord) error {
 		return fmt.Errorf("it has got %.10q, where the first %d to %d records from its start are due", r.got, due, within)
 	case waits && whole && !r.disturbed && len(stored) == 0 && r.ended.Sub(r.began) < *r.ask.Wait:
 		return errors.New("it ends before its wait is over")
+	case !single && r.err == nil && r.endsEarly():
+		return errors.New("it looks complete, but has reached neither a bound nor the end of its wait")
 	}
 	return nil
+}
+
+// endsEarly reports whether a read that follows its stream had no reason to end when it did.
+func (r *reader) endsEarly() bool {
+	counted := r.ask.Count != nil && len(r.got) == int(*r.ask.Count)
+	if counted || r.ask.Bytes != nil {
+		return false
+	}
+	if r.ask.Wait == nil {
+		return r.ask.Count == nil && (r.media == s2.Session || r.media == s2.Events)
+	}
+	return r.ended.Sub(r.began) < *r.ask.Wait
 }
 
 func (c *call) isOutOfRange() bool {

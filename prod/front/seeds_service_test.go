@@ -2,9 +2,7 @@ package front_test
 
 import (
 	"context"
-	"io"
 	"net/http"
-	"net/http/httptrace"
 	"strings"
 	"time"
 
@@ -164,65 +162,4 @@ func (w *slowWriter) Write(b []byte) (int, error) {
 		_ = wait.Sleep(w.ctx, w.pause) // The write reports that the client has left.
 	}
 	return w.ResponseWriter.Write(b)
-}
-
-// linkFault is what happens to a forwarded request.
-type linkFault struct {
-	breaks int // after so many reads of the answer, plus 1; 0: never
-	// Something else answers in place of the server: a proxy with 502, or another program with 400.
-	status  int
-	page    string
-	chunked bool
-}
-
-func (s *seed) disturbLink() {
-	s.link = linkFault{breaks: s.Below("breaks at read", 4)}
-	if s.link.breaks == 0 || s.rarely("both") {
-		s.link.status, s.link.chunked = steptest.Pick(s.Case, "status", 502, 502, 400), s.rarely("chunked")
-		s.link.page = steptest.Pick(s.Case, "page", "<html>", `{"error":"no upstream"}`, strings.Repeat("<p>", 3000))
-	}
-}
-
-// RoundTrip is the link between the servers.
-func (s *seed) RoundTrip(r *http.Request) (answer *http.Response, err error) {
-	var f linkFault
-	s.Locked(func() {
-		f, s.link = s.link, linkFault{}
-		if f != s.link {
-			s.Disturb()
-		}
-	})
-	if s.ask(r.Context(), "dial") != nil {
-		return nil, steptest.ErrFault
-	}
-	if f.status != 0 {
-		httptrace.ContextClientTrace(r.Context()).WroteHeaders()
-		answer = &http.Response{StatusCode: f.status, Header: http.Header{}, Request: r, Body: io.NopCloser(strings.NewReader(f.page))}
-		answer.ContentLength = map[bool]int64{false: int64(len(f.page)), true: -1}[f.chunked]
-	} else {
-		answer, err = s.stars.RoundTrip(r)
-	}
-	if err == nil {
-		answer.Body = &linkBody{ReadCloser: answer.Body, piece: s.piece, breaks: f.breaks}
-	}
-	return answer, err
-}
-
-type linkBody struct {
-	io.ReadCloser
-	piece, breaks, reads int
-}
-
-func (b *linkBody) Read(p []byte) (int, error) {
-	b.reads++
-	if b.reads == 1 {
-		time.Sleep(time.Microsecond) // See memstores.Conn.Read.
-	}
-	if b.breaks > 0 && b.reads >= b.breaks {
-		return 0, io.ErrUnexpectedEOF
-	}
-	if b.reads < 4 {
-		p = p[:min(len(p), b.piece)]
-	}
-	return b.ReadCloser.Read(p)
 }

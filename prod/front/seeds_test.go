@@ -118,6 +118,7 @@ type seed struct {
 	term          context.Context // ends with the next move
 	endTerm       func()
 	impaired      time.Time // until when a server stops, or lacks memory
+	linkKind      linkKind
 	link          linkFault // for the next forwarded request
 	piece         int       // the most bytes that the link delivers at once
 	open          int       // streams
@@ -156,6 +157,7 @@ func newSeed(c *steptest.Case) *seed {
 	s.term, s.endTerm = context.WithCancel(c.Context())
 	s.store.Latency = steptest.Pick(c, "latency", 0, 50*time.Millisecond)
 	s.piece, s.limits = steptest.Pick(c, "piece", 1<<20, 19), s.drawLimits()
+	s.linkKind = steptest.Pick(c, "link", dropsTrailers, plainLink, olderServer)
 	config := s2.BasinConfig{CreateStreamOnAppend: true, CreateStreamOnRead: true}
 	if s.Below("encrypted", 3) == 2 {
 		s.key, config.StreamCipher = &s2.EncryptionKey{1}, new(s2.AES256GCM)
@@ -409,6 +411,7 @@ func (c *call) checkEnd() error {
 		return errors.New("a mistake is not refused")
 	case c.err == nil || c.left || c.isOutOfRange(): // The read's judge takes the last.
 	case c.disturbed && (!answered || refusal.Retryable()):
+	case c.disturbed && refusal.Code == "" && slices.Contains(ownRefusals, refusal.Status):
 	case !answered || refusal.Code == s2.CodeOther: // A refusal may break a connection on which bytes are unread.
 		if !c.mistaken && !c.limited && !mayMove && c.revoked.IsZero() {
 			return errors.New("no answer, without a fault")

@@ -67,6 +67,12 @@ func (r *Roster) Accept(request *http.Request, answer http.Header) {
 	}
 }
 
+// Signature reports whether a request has named its receiver, and whether that has signed the answer, as
+// it does whenever it admits such a request. CheckAnswer removes the signature.
+func Signature(answer *http.Response) (named, signed bool) {
+	return strings.HasPrefix(answer.Request.URL.RawQuery, checkedParameter), answer.Header.Get(receiverHeader) != ""
+}
+
 // CheckAnswer returns an error if another process than the one named has refused a request.
 func (r *Roster) CheckAnswer(answer *http.Response) error {
 	from := answer.Header.Get(receiverHeader)

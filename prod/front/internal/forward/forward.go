@@ -66,7 +66,11 @@ type finalAnswers struct {
 }
 
 func (f finalAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
-	return f.RoundTripper.RoundTrip(r.WithContext(f.ctx))
+	answer, err := f.RoundTripper.RoundTrip(r.WithContext(f.ctx))
+	if err == nil {
+		answer.Request = r // A program's own transport may leave it out.
+	}
+	return answer, err
 }
 
 // upload is a request's body on its way to another star.
@@ -166,6 +170,7 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 			p.Out.URL.Scheme, p.Out.URL.Host = star.Scheme, star.Host
 			f.Roster.Identify(p.Out, to.URL)
 			f.Roster.CountForward()
+			askForPieces(p.Out)
 			if p.Out.Header.Del(assignedHeader); to.Assigns {
 				p.Out.Header.Set(assignedHeader, "1")
 			}
@@ -186,7 +191,10 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 		},
 		ModifyResponse: func(answer *http.Response) error {
 			answered()
-			var err error
+			err := refuseForeign(answer)
+			if err != nil {
+				return err
+			}
 			if rest, err = f.takeRefusal(ctx, answer); err != nil {
 				return err
 			}
@@ -196,6 +204,7 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 				}
 			}
 			up.KeepConnection(w.Header())
+			takePieces(answer, &rest)
 			if session && answer.StatusCode == http.StatusOK {
 				answer.Body = &acks{Closer: answer.Body, from: bufio.NewReader(answer.Body), upload: up}
 			}

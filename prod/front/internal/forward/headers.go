@@ -93,22 +93,8 @@ func DidNothing(err error) bool {
 var ErrMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another star: ask again")
 
 // restHeader carries a Rest from a leader to the server that has forwarded the read. It is a trailer
-// if the answer has begun. Clients never see it.
+// if the answer has begun and has no pieces. Clients never see it.
 const restHeader = "Nova-Rest"
 
 // Rest is the query for what is left of a read whose stream has moved, or "". It comes with ErrMoved.
 type Rest string
-
-// Return hands the rest to the server that the client has reached: in the answer if the request was
-// forwarded, and otherwise as the result.
-func (rest Rest) Return(w http.ResponseWriter, r *http.Request, begun bool) (Rest, error) {
-	switch {
-	case !IsForwarded(r):
-		return rest, ErrMoved
-	case begun:
-		w.Header().Set(http.TrailerPrefix+restHeader, string(rest))
-		return "", nil
-	}
-	w.Header().Set(restHeader, string(rest))
-	return "", ErrMoved
-}
