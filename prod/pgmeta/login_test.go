@@ -98,6 +98,26 @@ func TestLoginsEndAsWithPsql(t *testing.T) {
 	_ = refused(t, Config{URL: "user=by_cert sslcert=client.crt sslkey=pkcs8.key sslpassword=" + pgtest.Password}, "openssl pkey")
 }
 
+// Go reads the system's authorities only once, so the logins are those of a process that trusts ca.crt from its start.
+func TestVerifyCAWithoutARootChecksTheName(t *testing.T) {
+	tier.Tools(t)
+	if os.Getenv("NOVA_TEST_TRUSTS_CA") != "" {
+		const url = "user=by_text password=" + pgtest.Password + " sslmode=verify-ca hostaddr=127.0.0.1 "
+		open(t, Config{URL: url + "host=db.test"})
+		open(t, Config{URL: url + "host=other.test sslrootcert=ca.crt"})
+		_ = refused(t, Config{URL: url + "host=other.test"}, "not other.test")
+		return
+	}
+	self, err := os.Executable()
+	must(t, err)
+	startForLogins(t)
+	child := exec.CommandContext(t.Context(), self, "-test.v", "-test.run", "^"+t.Name()+"$")
+	child.Env = append(os.Environ(), "NOVA_TEST_TIER=tools", "NOVA_TEST_TRUSTS_CA=1", "SSL_CERT_FILE=ca.crt")
+	if out, err := child.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS") {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
 // startForLogins starts a server with a user for each rule, and changes to the folder of the credentials.
 func startForLogins(t *testing.T) *pgtest.Server {
 	s := pgtest.Start(t)
