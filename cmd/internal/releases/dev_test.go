@@ -20,16 +20,17 @@ import (
 
 // The commits of the releases.
 const (
-	release0 = "22a9a43"
-	release1 = novabin.Format1
-	release2 = novabin.Format2
-	release3 = novabin.Format3
-	release4 = novabin.Postgres
-	release5 = novabin.Directory
-	release6 = novabin.Guard
-	release7 = novabin.Undo
-	release8 = novabin.Tenants
-	release9 = novabin.Workers
+	release0  = "22a9a43"
+	release1  = novabin.Format1
+	release2  = novabin.Format2
+	release3  = novabin.Format3
+	release4  = novabin.Postgres
+	release5  = novabin.Directory
+	release6  = novabin.Guard
+	release7  = novabin.Undo
+	release8  = novabin.Tenants
+	release9  = novabin.Workers
+	release10 = novabin.Exec
 )
 
 func must(t *testing.T, err error) {
