@@ -31,10 +31,35 @@ func (p *probe) firstPut() error {
 	in := p.s.e.putInput(p.s.bucket, p.firstKey, strings.NewReader(probeBody))
 	in.IfNoneMatch = stringPointer("*") // A policy may demand it.
 	put, err := p.s.client.PutObject(expireAt(p.ctx, p.soon()), in, expiring)
-	if err == nil {
-		p.firstVersion = aws.ToString(put.VersionId)
+	if err != nil {
+		return err
 	}
-	return err
+	p.firstVersion = aws.ToString(put.VersionId)
+	if p.thorough {
+		p.warnOfClass()
+	}
+	return nil
+}
+
+// warnOfClass reports the class that the bucket has given the first object, unless it is the usual one. Writes
+// name no class, because that would override the owner's choice, and fail on directory buckets.
+func (p *probe) warnOfClass() {
+	head, err := repeatFor(p.ctx, core.KStat, func(ctx context.Context) (*s3.HeadObjectOutput, error) {
+		return p.s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &p.s.bucket, Key: &p.firstKey})
+	})
+	if err != nil {
+		p.s.e.log.Warn("cannot check the bucket's default storage class: make sure that it is STANDARD", "bucket", p.s.bucket, "err", err)
+		return
+	}
+	class, danger := head.StorageClass, "may archive objects, which Nova then cannot read"
+	if class == "" || class == types.StorageClassStandard || class == types.StorageClassExpressOnezone {
+		return
+	}
+	if slices.Contains(readableClasses, types.TransitionStorageClass(class)) {
+		danger = "has retrieval fees and a minimum duration"
+	}
+	p.s.e.log.Warn(fmt.Sprintf("the bucket's default storage class is %s, which %s: make STANDARD the default. "+
+		"Existing objects keep their class", class, danger), "bucket", p.s.bucket)
 }
 
 // writes sends a first PUT.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"nova/internal/testkit/tier"
 	"nova/prod/s3store"
 )
 
@@ -90,6 +91,28 @@ func TestAStartWarnsOfRulesThatItCannotRead(t *testing.T) {
 		s, log := provider(t, s3store.Config{URL: "http://" + c.host, SinglePut: true}, refusing(c.status, c.code, ofRules))
 		if _, err := s.Probe(t.Context()); err != nil || log.saying(c.advice) != 1 {
 			t.Errorf("after %d %s, %d warnings say %q: %v", c.status, c.code, log.saying(c.advice), c.advice, err)
+		}
+	}
+}
+
+func TestACheckWarnsOfTheDefaultClass(t *testing.T) {
+	tier.Long(t)
+	for class, says := range map[string]string{
+		"INTELLIGENT_TIERING": "INTELLIGENT_TIERING, which may archive", "STANDARD_IA": "STANDARD_IA, which has retrieval fees",
+		"": "", "STANDARD": "", "EXPRESS_ONEZONE": "",
+	} {
+		s, log := provider(t, s3store.Config{SinglePut: true}, func(w http.ResponseWriter, r *http.Request) bool {
+			isFirstObject := r.Method == http.MethodHead && strings.HasSuffix(r.URL.Path, "/version")
+			if isFirstObject && class != "" {
+				w.Header().Set("X-Amz-Storage-Class", class)
+			}
+			return isFirstObject
+		})
+		for _, need := range s.Examine(t.Context()) {
+			must(t, need.Err)
+		}
+		if got := log.saying("storage class"); got != min(len(says), 1) || (says != "" && log.saying(says) != 1) {
+			t.Errorf("class %q gets %d warnings, want %q", class, got, says)
 		}
 	}
 }
