@@ -79,7 +79,8 @@ func (p *Process) Wait(ctx context.Context, storeLost <-chan error) (err error) 
 // idleFor is how long a connection may be silent between requests. It also applies before the first one,
 // because clients pool connections that they have not used yet. A request that meets the close gets no
 // answer, and its client cannot repeat it. At the limit on connections, silent ones go sooner.
-const idleFor = 2 * time.Minute
+// Google's Application Load Balancer keeps idle connections for a fixed 600 seconds, and must close them first.
+const idleFor = 620 * time.Second
 
 // NewServer returns a server for a listener. Both end with the process.
 func (p *Process) NewServer(l net.Listener, h http.Handler) *http.Server {

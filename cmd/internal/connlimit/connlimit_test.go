@@ -2,6 +2,7 @@ package connlimit
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"nova/prod/budget"
+	"nova/prod/wiring"
 )
 
 // pipes is a listener in memory.
@@ -93,5 +95,31 @@ func TestClientsBeyondTheLimit(t *testing.T) {
 				expect(second, "/follow", 503, 0)
 			}
 		})
+	}
+}
+
+// A server outlasts the 600 seconds for which a load balancer keeps an idle connection. Clients that never finish
+// a header cannot use that time to keep others out.
+func TestSilentConnectionsStayUnlessOthersNeedRoom(t *testing.T) {
+	const request = "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"
+	for name, sent := range map[string]string{"nothing": "", "half a header": request[:20], "a request": request, "one and a half": request + request[:20]} {
+		for _, isNeeded := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				listener, quiet := make(pipes), slog.New(slog.DiscardHandler)
+				s := wiring.New(quiet).NewServer(listener, http.NotFoundHandler())
+				Apply(s, 1, new(budget.Meter), quiet)
+				go func() { _ = s.Serve(listener) }()
+				defer func() { _ = s.Close(); time.Sleep(time.Minute) }()
+				silent, began, want := listener.dial(), time.Now(), 620*time.Second
+				go func() { _, _ = io.WriteString(silent, sent) }() // The time of the close is judged.
+				if isNeeded {
+					want = minIdle
+					time.AfterFunc(minIdle, func() { listener.dial() })
+				}
+				if _, err := io.Copy(io.Discard, silent); err != nil || time.Since(began) != want {
+					t.Errorf("after %s the connection ends at %v, want %v: %v", name, time.Since(began), want, err)
+				}
+			})
+		}
 	}
 }
