@@ -50,6 +50,8 @@ type Options struct {
 	Only     []string      // names; none: all that seeds must kill
 	Parallel int           // bugs built and run side by side; 0: 2
 	Timeout  time.Duration // for one bug on one range; 0: ten minutes
+	// Record, unless empty, is the file for the shrunk failure of a single mutant. Run then prints its story.
+	Record string
 }
 
 // Result is the fate of one bug on one range of seeds.
@@ -104,7 +106,10 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	}
 	close(next)
 	lanes.Wait()
-	return report(out, results)
+	if err := report(out, results); err != nil || o.Record == "" || len(bugs) != 1 {
+		return err
+	}
+	return builds.tell(ctx, out, &results[0][0], o.Record)
 }
 
 func (o *Options) setDefaults() {

@@ -63,7 +63,11 @@ func (x *Replayed) Says() string {
 		fmt.Fprintf(&b, "the invariant holds now: the run went on to its end, %d effects, and violated none", r.Count.Effects)
 	}
 	if r.Fit != nil && !x.Identical { // A shrunk record leaves most effects to the default, and is still identical.
-		b.WriteString("\n" + r.Fit.String())
+		fit := *r.Fit
+		if r.Breach == nil { // The run has outlasted its record, so new effects explain nothing.
+			fit.News = nil
+		}
+		b.WriteString("\n" + fit.String())
 	}
 	return b.String()
 }

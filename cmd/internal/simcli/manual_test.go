@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"nova/faults"
+	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 )
@@ -19,6 +20,9 @@ var rewrite = flag.Bool("rewrite", false, "write the simulator's output in the m
 
 // shownRun matches a command of the manual with its seed, and the lines that it prints.
 var shownRun = regexp.MustCompile("(\\$ (?:bin/)?nova sim run --seeds )(\\d+)\n([^`]*)")
+
+// shownTest matches the same run as a test.
+var shownTest = regexp.MustCompile(`go test \./sim -seed \d+ -v`)
 
 // isGoodExample reports whether a seed has records and loses none, and crashes at most rows of the crash table.
 func isGoodExample(seed uint64) bool {
@@ -43,7 +47,7 @@ func TestReferenceOutputOfTheManual(t *testing.T) {
 		}
 		number := strconv.FormatUint(seed, 10)
 		_, out, _ := nova(t, "", "sim", "run", "--seeds", number)
-		want := string(text)
+		want := shownTest.ReplaceAllString(string(text), "go test ./sim -seed "+number+" -v")
 		for _, run := range runs {
 			want = strings.Replace(want, run[0], run[1]+number+"\n"+excerpt(out, run[3]), 1)
 		}
@@ -55,6 +59,57 @@ func TestReferenceOutputOfTheManual(t *testing.T) {
 			}
 		}
 	}
+}
+
+// README's commands catch a planted bug, and print the lines that it shows, in their order.
+func TestTheReadmeCatchesABug(t *testing.T) {
+	tier.Computing(t)
+	text, err := os.ReadFile("../../../README.md")
+	block := regexp.MustCompile("(?s)```diff(\n.*?)```").FindSubmatch(text)
+	if block == nil {
+		t.Fatalf("README shows no planted bug: %v", err)
+	}
+	t.Chdir(folderInTheTree(t))
+	for _, example := range strings.Split(string(block[1]), "\n$ bin/nova ")[1:] {
+		line, shown, _ := strings.Cut(example, "\n")
+		code, out, errs := nova(t, "", strings.Fields(line)...)
+		if code != 0 || !patternOf(shown).MatchString(out) || strings.Contains(out, "not in the record:") {
+			t.Fatalf("nova %s exits with %d, and must print what README shows:\n%s%s", line, code, out, errs)
+		}
+		if _, advised, ok := strings.Cut(out, "without the bug: "); ok && !strings.Contains(string(block[1]), "$ bin/"+advised) {
+			t.Errorf("README does not show the advised command: %s", advised)
+		}
+	}
+}
+
+// folderInTheTree returns a temporary folder from which commands find the source.
+func folderInTheTree(t *testing.T) string {
+	ignored, err := filepath.Abs("../../../.nova")
+	if err != nil || os.MkdirAll(ignored, 0o777) != nil {
+		t.Fatalf("cannot create %s: %v", ignored, err)
+	}
+	dir, err := os.MkdirTemp(ignored, "readme")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
+// patternOf matches an output that has the shown lines. Times, processes and keys may differ, since seeds shift.
+func patternOf(shown string) *regexp.Regexp {
+	var lines []string
+	for line := range strings.Lines(shown) {
+		words := strings.Fields(strings.ReplaceAll(line, "…", ""))
+		for i, word := range words {
+			words[i] = regexp.QuoteMeta(word)
+			if len(word) > 1 && strings.ContainsAny(word, "0123456789") {
+				words[i] = `\S+`
+			}
+		}
+		lines = append(lines, strings.Join(words, " +"))
+	}
+	return regexp.MustCompile(strings.Join(lines, `(?s:.*)\n *`))
 }
 
 // README's picture is what its seed draws today, and shows the whole life of both objects.

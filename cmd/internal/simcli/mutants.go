@@ -3,12 +3,15 @@ package simcli
 import (
 	"context"
 	"errors"
+	"fmt"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/cli"
 	"nova/faults/mutants"
+	"nova/sim/record"
 )
 
 func newSimMutants(standalone bool) *cobra.Command {
@@ -22,6 +25,9 @@ func newSimMutants(standalone bool) *cobra.Command {
 until an invariant is violated. A seed that also fails without the mutant does not count.
 It exits with 1 unless each mutant is killed on every range, by an invariant that it
 names. It needs the source tree and the Go toolchain.
+
+If --only names one mutant, it also prints the change, shrinks the failure into
+records/NAME.record, and tells its story.
 
 With --table it searches for each mutant several times with each strategy (whole clusters
 by seed; bounded models at random, with few preemptions, guided and exhaustively), and
@@ -38,7 +44,7 @@ prints how many seeds, walks or states that took.`,
 			if table {
 				err = mutants.Strategies(ctx, so, c.OutOrStdout())
 			} else {
-				err = mutants.Run(ctx, *o, c.OutOrStdout())
+				err = huntMutants(ctx, c, *o, standalone)
 			}
 			if errors.Is(err, mutants.ErrMutants) {
 				return cli.Fail(c, err)
@@ -63,4 +69,20 @@ prints how many seeds, walks or states that took.`,
 	f.IntVar(&so.Repeat, "repeat", 3, "with --table: how often each strategy searches for each mutant")
 	f.DurationVar(&so.Budget, "budget", 0, "with --table: processor time of one search of the bounded models (0: 10s)")
 	return c
+}
+
+// huntMutants runs the mutants. Of a single one it keeps the shrunk failure, and says how to replay that.
+func huntMutants(ctx context.Context, c *cobra.Command, o mutants.Options, standalone bool) error {
+	if len(o.Only) == 1 {
+		o.Record = filepath.Join("records", o.Only[0]+record.Ext)
+	}
+	if err := mutants.Run(ctx, o, c.OutOrStdout()); err != nil || o.Record == "" {
+		return err
+	}
+	program := c.Parent().CommandPath()
+	if standalone {
+		program = "go run ./" + mutants.Simulator
+	}
+	_, err := fmt.Fprintf(c.OutOrStdout(), "\nReplay it without the bug: %s replay %s\n", program, o.Record)
+	return err
 }
