@@ -131,10 +131,10 @@ func (r *loadRun) expect(met bool, format string, args ...any) {
 	}
 }
 
-// expectServed checks that appends were acknowledged, and that the others were refused with 429. How
-// many are refused, and how long the rest take, depends on the machine.
-func (r *loadRun) expectServed(length time.Duration) {
-	all := r.load.Stats()
+// expectServed checks that appends were acknowledged since an earlier summary, and that the others were refused
+// with 429. How many are refused, and how long the rest take, depends on the machine.
+func (r *loadRun) expectServed(earlier fleet.Stats, length time.Duration) {
+	all := r.load.StatsSince(earlier)
 	refused := all.Failed[string(s2.CodeRateLimited)]
 	delete(all.Failed, string(s2.CodeRateLimited))
 	r.expect(all.Acked > 0 && len(all.Failed) == 0, "429 is the only failure: %v", r.load.Stats())
@@ -184,7 +184,7 @@ func manySmallStreamsOf(r *loadRun) {
 	began := time.Now()
 	r.watchFor(flagOr("for", *duration, 35*time.Minute), *period)
 	stop()
-	r.expectServed(time.Since(began))
+	r.expectServed(fleet.Stats{}, time.Since(began))
 
 	// The reap-check of a superseded object stands for two read graces, so markers accumulate for the
 	// first 25 minutes. In the last ten, steady growth would give a sixth more.

@@ -46,6 +46,17 @@ func (r *loadRun) expectIntactOnceRewritten() {
 	r.expectIntact()
 }
 
+// sustainableRate returns sustainedRate, or on a slow machine a third of what the star takes in a minute without rewrites.
+func (r *loadRun) sustainableRate() int {
+	const share = 3
+	stop := r.load.OfferTo(r.processes[0], share*sustainedRate)
+	began := time.Now()
+	time.Sleep(time.Minute)
+	stop()
+	r.last = r.load.Stats()
+	return max(min(sustainedRate, int(float64(r.last.Acked)/time.Since(began).Seconds()/share)), 1)
+}
+
 // A star holds many small appends while rewrites come round, and etcd stays level.
 func TestSustainedAppends(t *testing.T) {
 	tier.Soak(t)
@@ -54,29 +65,35 @@ func TestSustainedAppends(t *testing.T) {
 
 func sustainedAppends(t testing.TB) {
 	r := startSustained(t)
-	star, auditor := r.processes[0], r.startAuditor()
-	length, etcdBefore := flagOr("for", *duration, 30*time.Minute), r.EtcdProcessorTime()
+	star := r.processes[0]
 	putsBefore := star.Requests().Sum("PUT") // The streams' creation is no part of the load.
-	stop := r.load.OfferTo(star, flagOr("rate", *rate, sustainedRate))
+	perSecond := flagOr("rate", *rate, r.sustainableRate())
+	auditor, before := r.startAuditor(), r.last
+	length, etcdBefore := flagOr("for", *duration, 30*time.Minute), r.EtcdProcessorTime()
+	stop := r.load.OfferTo(star, perSecond)
 	began := time.Now()
+	roundBegan, ackedInRound := began, 0
 	var worst time.Duration
 	var roundEnds []int // as indices of etcdUsed
 	var markersBefore, outputsBefore int64
 	cameRound := r.watchPeriods(length+time.Hour, *period, func(s fleet.Stats) bool {
-		worst = max(worst, s.P50)
+		worst, ackedInRound = max(worst, s.P50), ackedInRound+s.Acked
 		// A round writes an output or more for each stream. It counts as ended once it has written most
 		// of them and markers of batches go, which can be shortly before its last output.
 		markers, outputs := r.Rows("due/denorm/"), auditor.Requests()["PUT settled"]
 		if markers < markersBefore && outputs-outputsBefore >= int64(r.streams)*9/10 {
 			roundEnds, outputsBefore = append(roundEnds, len(r.etcdUsed)), outputs
 			t.Logf("round %d of rewrites has ended, and leaves %d batches", len(roundEnds), markers)
+			taken := float64(ackedInRound) / time.Since(roundBegan).Seconds()
+			r.expect(taken >= 0.98*float64(perSecond), "98%% of %d appends a second were taken up to its end: %.0f", perSecond, taken)
+			roundBegan, ackedInRound = time.Now(), 0
 		}
 		markersBefore = markers
 		return len(roundEnds) >= 3 && time.Since(began) >= length
 	})
 	stop()
 
-	r.expectServed(time.Since(began))
+	r.expectServed(before, time.Since(began))
 	measure(t, 1000*worst.Seconds(), "worst-p50-ms")
 	measure(t, (r.EtcdProcessorTime()-etcdBefore).Seconds()/time.Since(began).Seconds(), "etcd-cores")
 	if cameRound { // The first round has a lower peak: it finds no rows that came during an earlier one, and merges nothing.
@@ -105,7 +122,7 @@ func overload(t testing.TB) {
 	stop := r.load.OfferTo(star, flagOr("rate", *rate, 2*sustainedRate))
 	r.watchFor(length, *period)
 	stop()
-	r.expectServed(length)
+	r.expectServed(fleet.Stats{}, length)
 
 	stop = r.load.OfferTo(star, sustainedRate)
 	after := r.watchFor(20*time.Second, 10*time.Second)[1]
