@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,12 +34,21 @@ type inputSource struct {
 	isPipe   bool
 	signal   context.Context
 	reading  context.Context // ends with the grace period; for a terminal or file, with the signal
-	finished chan struct{}   // is closed when nothing reads any more
 	midLine  atomic.Bool     // the bytes so far end within a line that is no record yet
+	atEnd    atomic.Bool     // from has returned io.EOF
+
+	lastRead   chan time.Time // holds when the last read has ended; whoever takes that may read
+	discarding sync.Once
+	withheld   chan struct{} // is closed when the append gets no further bytes
+	finished   chan struct{} // is closed when the rest is discarded
 }
 
 func newInputSource(signal context.Context, from io.Reader, media s2.Media, isPatient bool) (_ *inputSource, release func()) {
-	s := &inputSource{from: from, media: media, isPipe: !isFileOrDevice(from), signal: signal, reading: signal, finished: make(chan struct{})}
+	s := &inputSource{
+		from: from, media: media, isPipe: !isFileOrDevice(from), signal: signal, reading: signal,
+		lastRead: make(chan time.Time, 1), withheld: make(chan struct{}), finished: make(chan struct{}),
+	}
+	s.lastRead <- time.Time{}
 	if !s.isPipe {
 		return s, func() {}
 	}
@@ -52,6 +62,7 @@ func newInputSource(signal context.Context, from io.Reader, media s2.Media, isPa
 		time.AfterFunc(grace, func() {
 			stop(fmt.Errorf("%w, and the input was not read to its end within %v", context.Cause(signal), grace))
 		})
+		s.discardIfUnreadFor(grace / 2)
 	})
 	return s, func() { unregister(); stop(nil) }
 }
@@ -66,6 +77,16 @@ func isFileOrDevice(r io.Reader) bool {
 }
 
 func (s *inputSource) Read(p []byte) (int, error) {
+	select {
+	case <-s.lastRead:
+		defer func() { s.lastRead <- time.Now() }()
+		return s.read(p)
+	case <-s.withheld:
+		return 0, errInputStopped
+	}
+}
+
+func (s *inputSource) read(p []byte) (int, error) {
 	if s.reading.Err() != nil {
 		return 0, errInputStopped
 	}
@@ -75,7 +96,9 @@ func (s *inputSource) Read(p []byte) (int, error) {
 		s.midLine.Store(!endsLine)
 	}
 	if errors.Is(err, io.EOF) {
-		if s.isPipe && wait.Sleep(s.signal, signalSkew) != nil {
+		isStopped := s.isStopped()
+		s.atEnd.Store(true)
+		if isStopped {
 			return n, errInputStopped
 		}
 		s.midLine.Store(false)
@@ -83,20 +106,55 @@ func (s *inputSource) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// finish follows the last Read. After a signal it discards what is left, so that the program can finish even if the
-// append has failed.
-func (s *inputSource) finish() {
-	if s.signal.Err() != nil {
-		_, _ = io.Copy(io.Discard, s) // The append has its error already.
+// isStopped reports whether a signal has stopped a pipe. Its program may get the signal first, and end or write
+// before nova has noticed it.
+func (s *inputSource) isStopped() bool {
+	if s.atEnd.Load() {
+		return s.isPipe && s.signal.Err() != nil
 	}
-	close(s.finished)
+	return s.isPipe && wait.Sleep(s.signal, signalSkew) != nil
 }
 
-// awaitProgram keeps a pipe open after a signal, until its end or that of the grace period.
+// discardIfUnreadFor discards the input once the append has read nothing for so long, as in an outage. The program
+// would otherwise block in a write until the pipe is closed.
+func (s *inputSource) discardIfUnreadFor(limit time.Duration) {
+	for left := limit; left > 0; {
+		if wait.Sleep(s.reading, left) != nil {
+			return
+		}
+		select {
+		case last := <-s.lastRead:
+			left = limit - time.Since(last)
+			s.lastRead <- last
+		case <-s.reading.Done():
+			return
+		}
+	}
+	s.discard()
+}
+
+// discard begins to read the pipe to its end, or to that of the grace period.
+func (s *inputSource) discard() {
+	s.discarding.Do(func() {
+		go func() {
+			defer close(s.finished)
+			<-s.lastRead
+			close(s.withheld)
+			var err error
+			for buffer := make([]byte, 64<<10); err == nil && !s.atEnd.Load(); {
+				_, err = s.read(buffer)
+			}
+		}()
+	})
+}
+
+// awaitProgram follows the append. After a signal it keeps a pipe open and discards what is left, so that the
+// program can finish even if the append has failed.
 func (s *inputSource) awaitProgram(c *cmdio.Call) {
-	if !s.isPipe || s.signal.Err() == nil {
+	if !s.isStopped() {
 		return
 	}
+	s.discard()
 	select {
 	case <-s.finished:
 	case <-s.reading.Done():

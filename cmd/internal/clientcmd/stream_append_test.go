@@ -95,6 +95,38 @@ func TestAStopIsBoundedWhileTheWriterIsFull(t *testing.T) {
 	})
 }
 
+// The append reads nothing while it waits for its first answer, or while its writer is full.
+func TestAProgramFinishesEvenIfItsPipeIsStoppedInAnOutage(t *testing.T) {
+	for flags, queued := range map[string]int{"--match 1": 0, "": 24} {
+		withRebooting(t, func(r *rebooting) {
+			r.stop()
+			p, write, end := r.produce(flags + " --patience 0")
+			time.AfterFunc(time.Minute, p.signal)
+			must(r.T, write(strings.Repeat(strings.Repeat("x", longestLine)+"\n", queued)+"stopping\n"))
+			time.Sleep(5 * time.Second)
+			must(r.T, write("saved\n"))
+			end()
+			time.Sleep(5 * time.Second)
+			if p.wantExit(1); !strings.Contains(p.errs.String(), "no line is in") {
+				r.Errorf("the command says: %s", &p.errs)
+			}
+		})
+	}
+}
+
+func TestAProgramFinishesEvenIfItsBadLineOvertakesTheSignal(t *testing.T) {
+	withRebooting(t, func(r *rebooting) {
+		p, write, end := r.produce("--json --patience 0")
+		must(r.T, write("stopping\n"))
+		time.Sleep(signalSkew / 2)
+		p.signal()
+		time.Sleep(5 * time.Second)
+		must(r.T, write("saved\n"))
+		end()
+		r.wantFailure(p, "", "not a record")
+	})
+}
+
 func TestASignalEndsAFileOrDeviceAtOnce(t *testing.T) {
 	for _, path := range []string{cmdtest.FileWith(t, []byte("a\n")), "/dev/zero"} {
 		file, err := os.Open(path)
