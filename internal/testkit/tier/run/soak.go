@@ -68,7 +68,7 @@ func soak(args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	retried := r.with(jobs, failed, notRun)
+	retried := r.oldestFirst(r.with(jobs, failed, notRun))
 	due := slices.Concat(r.with(jobs, left), retried)
 	switch {
 	case only.String() != "":
