@@ -50,6 +50,8 @@ also that of a grep without matches, or to limit the time of a batch, write:
   --exec 'bash -o pipefail -c "a | b"'
   --exec 'timeout --foreground -k 5 60 job'
 
+Within those double quotes, write \$ and \", or move the pipeline into a script.
+
 With --json, CMD also gets trims and fences. Their only header has an empty
 name, so this skips them: jq -c 'select(.headers[0][0] != "")'
 

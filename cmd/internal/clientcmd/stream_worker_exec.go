@@ -37,11 +37,14 @@ var notAPipe = regexp.MustCompile(`(?s)` + strings.Join([]string{
 	`(\sin\s|;;)\s*[^\s;()]+\)`, // a pattern of case
 }, "|"))
 
+// setsPipefail matches the command by which a shell turns pipefail on for itself, and not for an inner shell.
+var setsPipefail = regexp.MustCompile(`\bset\s[^;|&\n]*-\w*o\s+pipefail`)
+
 // hidesFailures reports whether a shell command seems to have a pipeline without pipefail. It does not look into
 // quotes or scripts.
 func hidesFailures(script string) bool {
-	setsPipefail := strings.Count(script, "pipefail") > strings.Count(script, "pipefail -c") // That is for an inner shell.
-	return !setsPipefail && strings.Contains(notAPipe.ReplaceAllString(script, ""), "|")
+	script = notAPipe.ReplaceAllString(script, "")
+	return strings.Contains(script, "|") && !setsPipefail.MatchString(script)
 }
 
 // workerCommand passes a worker's records to the command of --exec, which it runs once for each batch.

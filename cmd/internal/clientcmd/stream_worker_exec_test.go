@@ -57,6 +57,7 @@ func TestAPipelineGetsOneWarning(t *testing.T) {
 		true: {
 			`a|b`, `a |& b`, "a |\n b", `a || b | c`, `a "it's" | b "it's"`, `a '\' | b ''`, `a \\| b`, `a \" | b \"`, `x=$(a | b)`,
 			"a # it's\nb | c ''", `a $# | b`, `(a|b)`, `bash -o pipefail -c a | b`, `case x in x) a|b;; esac`,
+			`bash -o pipefail job.sh | b`, `bash -o pipefail -ec "a" | b`, `set +o pipefail; a | b`, `a | b # set -o pipefail`,
 		},
 		false: {
 			`a`, `a || b`, `a '|'`, `a "|"`, `a \| b`, `a "\"|"`, "a '\n|'", `a 'x'\''|'`, `a >| f`, `a # | b`, `a $((1 | 2))`,
