@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -10,6 +11,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	copies "nova/core/mirror"
+	"nova/prod/daemon/internal/scan"
+	"nova/prod/exec"
 	"nova/prod/mirror"
 	"nova/prod/s3store"
 )
@@ -20,14 +23,57 @@ type move struct {
 	// probes says that a copy is probed even by Init, since the cluster cannot return to its source.
 	probes  bool
 	timeout timeout
+	site    copies.Site                   // of the open stores
 	copy    atomic.Pointer[s3store.Store] // once it has passed the check
 }
 
-// expect has the bucket of a cluster checked, if it has only one. No other cluster has copies.
-func (m *move) expect(cluster format.Membership, from *Config) {
-	if live := slices.DeleteFunc(slices.Clone(cluster.Stores), cluster.IsRetired); len(live) == 1 && keepsBackups(cluster) {
-		m.store, m.probes, m.timeout = live[0], !from.Unprobed, from.timeout
+// soleStore returns the store of a cluster that has only one, or "". No other cluster has copies.
+func soleStore(m format.Membership) core.Store {
+	if live := slices.DeleteFunc(slices.Clone(m.Stores), m.IsRetired); len(live) == 1 && keepsBackups(m) {
+		return live[0]
 	}
+	return ""
+}
+
+// expect has the bucket of a cluster checked, if it has only one.
+func (m *move) expect(cluster format.Membership, from *Config) {
+	m.store, m.probes, m.timeout = soleStore(cluster), !from.Unprobed, from.timeout
+}
+
+// siteOf returns where the terms of a process with these stores are taken.
+func siteOf(m format.Membership, stores []*s3store.Store) copies.Site {
+	if soleStore(m) == "" || len(stores) != 1 {
+		return copies.SeveralSites
+	}
+	return copies.SiteOf(stores[0].Place())
+}
+
+// CheckBucket refuses a bucket as Init and Open would, for whoever writes a question there before these. It also
+// requires the receipt of a directory's move, unless that is "". It writes nothing.
+func CheckBucket(ctx context.Context, c Config, m format.Membership, receipt string) error {
+	name, r := soleStore(m), mirror.Request{}
+	if receipt != "" && c.Buckets[core.Standard][0] == localStore {
+		name, r.Receipt = localStore, copies.MovesPrefix+receipt
+	}
+	if !slices.Contains(c.Buckets[core.Standard], string(name)) { // Init refuses the wrong name.
+		return nil
+	}
+	c.S3.Cluster = m.Cluster
+	s, err := mirror.Connect(c.S3, name)
+	if err != nil {
+		return err
+	}
+	defer s.Endpoint().Close()
+	asking, cancel := context.WithTimeout(ctx, admitWithin)
+	defer cancel()
+	if err := s.BelongsTo(asking, m.Cluster); isUnfit(err) {
+		return strayedError(asking, s, err)
+	}
+	r.Progress = func(ctx context.Context) (copies.Progress, error) { return ReadProgress(ctx, c.Meta, m.Cluster) }
+	if _, err = mirror.Check(ctx, s, r); err != nil && !isUnfit(err) {
+		return fmt.Errorf("%w: %w", errStoreUnavailable, err)
+	}
+	return err
 }
 
 // checkMove refuses a store that lacks what the cluster has written to its copy, or to its source.
@@ -43,20 +89,28 @@ func (c *Cluster) checkMove(ctx context.Context, s *s3store.Store) (needsProbe b
 	return isCopy && c.move.probes, err
 }
 
-// readProgress goes by the stamp and the beginnings of chains. A row is logged once its copy for the log is gone.
-func (c *Cluster) readProgress(ctx context.Context) (p copies.Progress, err error) {
+func (c *Cluster) readProgress(ctx context.Context) (copies.Progress, error) {
+	return ReadProgress(ctx, c.meta, c.identity.Cluster)
+}
+
+// ReadProgress returns the zero value for a metastore that does not hold the cluster. It goes by the stamp and the
+// beginnings of chains: a row is logged once its copy for the log is gone.
+func ReadProgress(ctx context.Context, meta exec.Database, of format.Cluster) (p copies.Progress, err error) {
 	var rev int64
+	var m format.Membership
 	unlogged := map[string]bool{}
 	chains, _ := keys.ChainsRange()
-	for _, prefix := range []string{keys.TermKey, keys.GenerationKey, keys.StampKey, chains} { // The first includes the copies.
-		rev, err = c.Rows(ctx, rev, prefix, keys.PrefixEnd(prefix), func(row core.Row) error {
+	for _, prefix := range []string{keys.TermKey, keys.ClusterKey, keys.GenerationKey, keys.StampKey, chains} { // The first includes the copies.
+		rev, err = scan.Rows(ctx, meta, rev, prefix, keys.PrefixEnd(prefix), func(row core.Row) error {
 			switch _, _, part, _ := keys.ParseChain(row.Key); {
 			case row.Key == keys.TermKey:
-				term, _ := format.DecodeTerm(row.Val) // The start refuses either row if it is damaged.
-				p.Term = term.Current
+				term, _ := format.DecodeTerm(row.Val) // The start refuses each of these rows if it is damaged.
+				p.Term, p.Proposed, p.ProposedIn = term.Current, term.Proposed, copies.SiteIn(term.Nonce)
 				if term.Current == term.Proposed {
 					p.Nonce = term.Nonce
 				}
+			case row.Key == keys.ClusterKey:
+				m, _ = format.DecodeMembership(row.Val)
 			case row.Key == keys.GenerationKey:
 				generation, _ := format.DecodeNumber(row.Val)
 				p.Generation = uint32(generation)
@@ -71,6 +125,10 @@ func (c *Cluster) readProgress(ctx context.Context) (p copies.Progress, err erro
 			return p, failedRead{err}
 		}
 	}
+	if m.ID != of.ID {
+		return copies.Progress{}, nil
+	}
+	p.Several = soleStore(m) == ""
 	return p, nil
 }
 

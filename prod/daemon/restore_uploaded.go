@@ -9,6 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	copies "nova/core/mirror"
 	"nova/prod/mirror"
 	"nova/prod/s3store"
 )
@@ -17,29 +18,34 @@ import (
 const localStore = "local"
 
 // checkUploaded refuses to restore from a bucket that is given under a wrong name, or that may lack
-// records: an unfinished copy, or an upload of a directory that its server has not moved to. Slots that
-// these lack would look like the end of their chain.
+// records. Slots that a copy or an upload lacks would look like the end of their chain.
 func checkUploaded(ctx context.Context, cl *Cluster, renamed map[string]string, m format.Membership, o *RestoreOptions) error {
 	given := cl.storeNames()
 	if !slices.ContainsFunc(given, func(s core.Store) bool { return slices.Contains(m.Stores, s) }) {
 		return cl.misnamed(m, given[0], cmp.Or(renamed[string(given[0])], string(given[0])))
 	}
-	only, err := cl.onlyStore()
-	if only != nil {
-		var began core.Ms
-		if o.isCopy, began, err = mirror.Look(ctx, only); o.isCopy {
-			return checkCopy(cl, only, began, o)
-		}
+	r, name := mirror.Request{Use: copies.ToRestore}, given[0]
+	if bucket := renamed[localStore]; m.Home() == localStore && bucket != "" && bucket != localStore && cl.objects[localStore] != nil && !o.AcceptLoss {
+		r.Receipt, name = copies.MovesPrefix, localStore // That of any move will do.
+	} else if len(given) > 1 {
+		return nil
 	}
-	bucket := renamed[localStore]
-	if err != nil || m.Home() != localStore || bucket == "" || bucket == localStore || cl.objects[localStore] == nil || o.AcceptLoss {
+	if o.ReplaceSetBack { // Any other restore needs an empty metastore.
+		r.Progress = cl.readProgress
+	}
+	s, err := cl.s3.Store(name, s3store.Bucket{Name: string(name)})
+	if err != nil {
 		return err
 	}
-	receipts, err := cl.objects[localStore].Do(ctx, core.List(localStore, s3store.MovesPrefix, "", 1), nil)
-	if err == nil && len(receipts.Items) == 0 {
-		return fmt.Errorf("the upload in bucket %s was never compared with its directory, and may lack records: first start nova serve on that directory with --bucket local=s3://%[1]s. If the directory is lost, give --accept-loss, which gives up what the upload lacks", bucket)
+	facts, err := mirror.Check(ctx, s, r)
+	o.isCopy = err == nil && facts.Decide() == copies.Unused
+	switch {
+	case !o.isCopy:
+		return err
+	case len(given) > 1:
+		return fmt.Errorf("%s holds a copy: restore it without other buckets", s.Place())
 	}
-	return err
+	return checkCopy(cl, s, cmp.Or(facts.State, &copies.State{}).Whole.Began(), o)
 }
 
 // misnamed says how to give a store, whose bucket holds a cluster that does not know the store's name.

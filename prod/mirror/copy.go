@@ -49,12 +49,15 @@ type Result struct {
 	Removed    int   `json:"removed"`
 	Mended     int   `json:"mended"`    // objects that were damaged in the copy
 	Unchecked  int   `json:"unchecked"` // objects of earlier runs that were not read back
+	// Unconfirmed says that no metastore has shown the source to be its bucket. If the cluster has left the
+	// source, the copy lacks what was acknowledged since.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
 
 // Copy is Run for a target that is open, and that the caller has probed. Both stores must be of endpoints with the source's cluster.
 func Copy(ctx context.Context, from, to *s3store.Store, o Options) (Result, error) {
 	c := newCopier(from, to.Place(), o)
-	return c.recorded(ctx, func(m format.Membership) error { return c.copy(ctx, m, to, nil) })
+	return c.recorded(ctx, Source{}, func(m format.Membership) error { return c.copy(ctx, m, to, nil) })
 }
 
 type copier struct {
@@ -105,16 +108,16 @@ func (c *copier) command(name string) string {
 }
 
 // recorded checks the source, does the work, and records a failure.
-func (c *copier) recorded(ctx context.Context, work func(format.Membership) error) (Result, error) {
-	source, err := openTarget(ctx, c.from)
+func (c *copier) recorded(ctx context.Context, from Source, work func(format.Membership) error) (Result, error) {
+	source, err := c.from.check(ctx, Request{Use: mirror.ToCopy, Progress: from.progress})
 	if err != nil {
 		return Result{}, err
-	} else if source.isCopy() {
+	} else if source.Decide() == mirror.Unused {
 		return Result{}, fmt.Errorf("%s is itself a copy: any tool can copy its files", Shown(c.from.Place()))
 	}
-	c.wasCopy = mirror.Has(source.signs, mirror.TakenKey)
+	c.wasCopy, c.Unconfirmed = mirror.Has(source.Listed, mirror.TakenKey), !from.IsOwn && !source.IsConfirmed()
 	var m format.Membership
-	if c.history, err = c.from.history(ctx, source.signs); err == nil {
+	if c.history, err = c.from.history(ctx, source.Listed); err == nil {
 		m, err = c.membership(ctx)
 	}
 	if err == nil {

@@ -23,7 +23,8 @@ const (
 	retryFor      = time.Minute // after the first failure of a request to a bucket that is unavailable
 	mostRetrying  = 4
 	requestWithin = 2 * time.Minute
-	slowestRate   = 100 << 10 // bytes a second, at which an object still arrives in time
+	checkWithin   = 15 * time.Second // instead, without patience: a server is waiting
+	slowestRate   = 100 << 10        // bytes a second, at which an object still arrives in time
 )
 
 // patience is shared by a command's requests to one store. Only a few of them are retried at a time,
@@ -51,7 +52,11 @@ func (s store) retry(ctx context.Context, size int64, send func(context.Context)
 			<-s.patience.retrying
 		}
 	}()
-	try, within := 0, requestWithin+time.Duration(size/slowestRate)*time.Second
+	try, within := 0, requestWithin
+	if s.patience == nil {
+		within = checkWithin
+	}
+	within += time.Duration(size/slowestRate) * time.Second
 	policy := retry.Policy{Tries: math.MaxInt, Backoff: 100 * time.Millisecond, Within: within, Longest: retry.LongestPage}
 	return policy.Do(ctx, func(bounded context.Context) (done bool, _ error) {
 		try++

@@ -9,6 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/core/mirror"
 	"nova/prod/s3store"
 )
 
@@ -23,6 +24,22 @@ type Source struct {
 	// Activity is called once. If it is nil, the run does not find out whether the cluster is stopped, and the
 	// cluster cannot move to the copy without a restore.
 	Activity func(context.Context) Activity
+	// Progress reads the metastore that the operator has named; nil: there is none. See Result.Unconfirmed.
+	Progress func(context.Context, format.Cluster) (mirror.Progress, error)
+	// IsOwn says that the store was taken from its server's own settings, which needs no comparison.
+	IsOwn bool
+}
+
+// progress does without a metastore that fails, because the bucket may be all that is left.
+func (s Source) progress(ctx context.Context) (mirror.Progress, error) {
+	if s.Progress == nil || s.IsOwn {
+		return mirror.Progress{}, nil
+	}
+	p, err := readProgress(ctx, func(ctx context.Context) (mirror.Progress, error) { return s.Progress(ctx, s.Config.Cluster) })
+	if err != nil {
+		s.Config.Log.Warn("the metastore cannot be asked whether its servers use this bucket, which is copied anyway", "err", err)
+	}
+	return p, nil
 }
 
 // Target is where Run copies to.
@@ -47,7 +64,7 @@ func Run(ctx context.Context, source Source, to Target, o Options) (r Result, er
 	defer from.Endpoint().Close()
 	c := newCopier(from, to.Place, o)
 	c.activity = source.Activity
-	return c.recorded(ctx, func(m format.Membership) error {
+	return c.recorded(ctx, source, func(m format.Membership) error {
 		if source.IsStopped != nil {
 			c.askStopped = func() bool { return source.IsStopped(ctx, m) }
 		}

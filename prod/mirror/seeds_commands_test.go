@@ -101,7 +101,7 @@ func (c *command) call(ctx context.Context, name string, effect func() core.Repl
 	}
 	switch {
 	case left <= 0 && c.event == "refusals":
-		return reply, errForbidden
+		return reply, memstores.ErrForbidden
 	case left <= 0 && c.event == "an outage":
 		return reply, steptest.ErrFault
 	case left == 0 && c.event == "an interrupt":
@@ -146,7 +146,7 @@ func (c *command) call(ctx context.Context, name string, effect func() core.Repl
 func (c *command) config(d *memstores.Directory) s3store.Config {
 	view := &memstores.Directory{Name: d.Name, Objects: d.Objects, Call: c.call}
 	if c.isBucket[d.Name] {
-		return s3store.Config{Cloud: memoryBucket{of: view, noOverwrites: c.noOverwrites}, Log: quiet}
+		return s3store.Config{Cloud: memstores.Bucket{Of: view, NoOverwrites: c.noOverwrites}, Log: quiet}
 	}
 	return s3store.Config{Backend: view, Log: quiet}
 }

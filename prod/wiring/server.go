@@ -60,6 +60,8 @@ type Connection struct {
 	daemon.Config
 	Name   string // of the metastore, for messages
 	Copied bool   // it is a directory that was copied while in use
+	// Receipt names the move of a directory's objects to a bucket; "": there was none.
+	Receipt string
 	// Check refuses flags or files that do not fit the cluster in the metastore; nil: all do.
 	Check func(context.Context, format.Membership) error
 	Close func()

@@ -166,7 +166,13 @@ func (a *attempt) examine(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if a.facts.Place, err = a.place(ctx); err != nil || !a.mayBeCopy() || !a.Shared {
+	if a.facts.Place, err = a.place(ctx); err != nil {
+		return err
+	}
+	if a.mayBeCopy() || (a.facts.Metastore == start.Current && a.Receipt != "") { // A question precedes the check of Init.
+		err = daemon.CheckBucket(ctx, a.Config, a.cluster, a.Receipt)
+	}
+	if err != nil || !a.mayBeCopy() || !a.Shared {
 		return err // The copy of a directory asks even if it is outdated: its refusal would advise a restore.
 	}
 	if a.learn(daemon.CheckMetastore(ctx, a.Config)) { // Init reports any other error, or removes its cause.

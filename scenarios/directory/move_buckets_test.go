@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
@@ -79,38 +78,11 @@ func TestAServerMovesOnAfterItsMoveFromADirectory(t *testing.T) {
 	o.fillStream(o.running, "s", texts(3)...)
 	for _, bucket := range []string{"s3://old", "s3://new"} {
 		o.running.Stop()
-		if out, err := o.commandOn(o.stores, "backup", "copy", "--data", o.path(o.dir), "--to", bucket).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+		o.copyTo(bucket)
 		o.serve("--bucket", "local="+bucket)
 	}
 	o.running.Restart(o.nova)
 	o.reads(3)
-}
-
-// Release 0.10 records neither that the cluster was stopped for a copy, nor that it has moved there.
-func TestClustersThatRelease010HasMovedOrRestoredStart(t *testing.T) {
-	tier.Tools(t)
-	for _, how := range []string{"--restore=false", "--restore"} {
-		t.Run(how, func(t *testing.T) {
-			o := newOperating(t, false, localDials, "--bucket", "old")
-			current := o.nova
-			o.nova = novabin.Release(t, novabin.Workers)
-			o.serve()
-			o.fillStream(o.running, "s", texts(3)...)
-			o.running.Stop()
-			o.does("copied", "backup copy --to s3://new")
-			if how == "--restore" {
-				o.loseMetastore()
-			}
-			o.serve("--bucket", "old=s3://new", how)
-			o.appendTo(4)
-			for _, release := range []novabin.Binary{current, o.nova, current} {
-				o.running.Restart(release)
-				o.reads(4)
-			}
-		})
-	}
 }
 
 func (o *operating) checksums(bucket string) string {

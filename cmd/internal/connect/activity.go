@@ -6,7 +6,10 @@ import (
 	"time"
 
 	"nova/cmd/internal/cmdio"
+	"nova/core/format"
+	copies "nova/core/mirror"
 	"nova/internal/datadir"
+	"nova/prod/daemon"
 	"nova/prod/mirror"
 )
 
@@ -37,12 +40,33 @@ func (c *ClusterFlags) Activity(ctx context.Context, cmd *cmdio.Call) mirror.Act
 func (p *PostgresFlags) isInUse(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, postgresStatusWithin)
 	defer cancel()
-	observer := *p
-	observer.observes = true
-	db, err := observer.Open(ctx, slog.New(slog.DiscardHandler))
+	db, err := p.observer().Open(ctx, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return false, err
 	}
 	defer db.Close()
 	return db.IsInUse(ctx, renewedWithin)
+}
+
+// observer opens the database only to read it.
+func (p *PostgresFlags) observer() *PostgresFlags {
+	observer := *p
+	observer.observes = true
+	return &observer
+}
+
+// Progress is mirror.Source.Progress.
+func (c *ClusterFlags) Progress(ctx context.Context, of format.Cluster) (copies.Progress, error) {
+	meta := c.metastore()
+	if p, isPostgres := meta.(*PostgresFlags); isPostgres {
+		meta = p.observer()
+	}
+	connecting, cancel := context.WithTimeout(ctx, postgresStatusWithin)
+	defer cancel()
+	db, done, err := meta.Connect(connecting, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return copies.Progress{}, err
+	}
+	defer func() { _ = done() }() // It was only read.
+	return daemon.ReadProgress(ctx, db, of)
 }

@@ -48,6 +48,9 @@ func markPlace(ctx context.Context, db *pgmeta.Database, log *slog.Logger) {
 }
 
 func refuseIfRunningElsewhere(ctx context.Context, cfg daemon.Config, db *pgmeta.Database, m format.Membership) error {
+	if err := daemon.CheckBucket(ctx, cfg, m, ""); err != nil {
+		return err
+	}
 	if err := daemon.CheckMetastore(ctx, cfg); errors.Is(err, daemon.ErrSetBack) || errors.Is(err, daemon.ErrSuperseded) {
 		return err // An outdated database need not wait for its refusal.
 	}

@@ -68,8 +68,8 @@ func receipt(move string) core.Obj {
 	return core.Obj{Store: dirstore.Name, Key: s3store.MovesPrefix + move}
 }
 
-// CheckReceipt refuses any upload of a cluster but the one to which it has moved. It leaves a copy by
-// nova backup copy to mirror.CheckStart, since the cluster may move on.
+// CheckReceipt keeps the files of a directory unless its server runs on the bucket to which it has moved, or has
+// moved on from there. A restored copy may lack their records.
 func CheckReceipt(ctx context.Context, to s3store.Config, c format.Cluster, move string) error {
 	to.Cluster = c
 	bucket, err := connect(to)

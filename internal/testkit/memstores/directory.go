@@ -156,8 +156,12 @@ func (d *Directory) Delete(ctx context.Context, keys []string) (replies []core.R
 }
 
 // Folders implements s3store.Backend.
-func (d *Directory) Folders(folder string) (folders []string, err error) {
-	listed, err := d.Do(context.Background(), core.List("", folder, "", 1<<30), nil)
+func (d *Directory) Folders(folder string) ([]string, error) {
+	return d.folders(context.Background(), folder)
+}
+
+func (d *Directory) folders(ctx context.Context, folder string) (folders []string, err error) {
+	listed, err := d.Do(ctx, core.List("", folder, "", 1<<30), nil)
 	for _, item := range listed.Items {
 		if name, _, isFolder := strings.Cut(item.Key[len(folder):], "/"); isFolder {
 			folders = append(folders, folder+name+"/")

@@ -41,6 +41,8 @@ type Config struct {
 	Incidents *exec.Incidents
 	Running   func() string        // describes the process's stars and auditors; "": it has none
 	Latency   func() time.Duration // of a usual request to a store
+
+	NoncePrefix string // begins the nonce of each term; see mirror.Site
 }
 
 // Gate serves all drivers of one process. It implements exec.Interceptor.

@@ -113,7 +113,7 @@ func (g *Gate) takeTerm(timeout time.Duration) core.Outcome {
 	}
 	var m backup.TakeTerm
 	env, v := g.Env, core.Working
-	env.Process = rand.Text()
+	env.Process = g.NoncePrefix + rand.Text()
 	g.run(ctx, driver, func(t core.Turn) bool {
 		v = m.Step(t, &env)
 		return v != core.Working
