@@ -88,7 +88,7 @@ func TestThePatienceEndsTheWaitForAFrozenServer(t *testing.T) {
 	})
 }
 
-// seldomReachable passes one request every 30 seconds. Like a proxy that cuts sessions, it ends a read after one record.
+// seldomReachable passes one request every 30 seconds. Like a proxy that cuts sessions, it ends a read after one new record.
 type seldomReachable struct {
 	api  http.Handler
 	last time.Time
@@ -100,7 +100,7 @@ func (s *seldomReachable) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, errLost
 		}
 		r, s.last = r.Clone(r.Context()), time.Now()
-		r.URL.RawQuery += "&count=1"
+		r.URL.RawQuery += "&count=2"
 	}
 	answer := httptest.NewRecorder()
 	s.api.ServeHTTP(answer, r)

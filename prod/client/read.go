@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"slices"
 	"time"
 
 	"nova/prod/s2"
@@ -113,7 +114,7 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 	}
 }
 
-// errEnough ends a read whose caller wants no more.
+// errEnough ends a read whose caller wants no more, or has had all that it has asked for.
 var errEnough = errors.New("the caller wants no more records")
 
 // errAskAgain ends a session that has not failed, and that another must follow.
@@ -129,8 +130,9 @@ type reader struct {
 	cuts  int      // sessions that have ended in order, but may have been cut off
 	id    string   // of the stream, so that a read does not go on in a successor of the same name
 
-	generation string      // of the cluster, in which the position is valid; "": unknown
-	last       *lastRecord // nil: the read has passed none
+	generation     string      // of the cluster, in which the position is valid; "": unknown
+	last           *lastRecord // nil: the read has passed none
+	goesStraightOn bool        // the next session follows at once on one that has not failed, and does not compare last
 
 	waitUntil time.Time // of FollowUntil
 	since     uint64    // records with an earlier timestamp are skipped
@@ -139,6 +141,13 @@ type reader struct {
 
 func (r *reader) follows() bool { return *r.ask.Wait > 0 }
 
+// sessionEnd is what a session has brought before its orderly end.
+type sessionEnd struct {
+	complete     bool // nothing, or the tail of a read that does not follow
+	gave         bool // new records
+	onlyCompared bool // only the last record again
+}
+
 // mayBeCutOff reports whether the orderly end of a session may be a proxy's doing. One that speaks HTTP/1.0 to a star
 // takes its death for the end of the response, and need not name itself.
 func (r *reader) mayBeCutOff(complete bool) bool {
@@ -146,15 +155,26 @@ func (r *reader) mayBeCutOff(complete bool) bool {
 	return endless || !complete
 }
 
-// resume says how to go on after such an end. If the read is complete, the next session is empty.
-func (r *reader) resume(ctx context.Context, gave bool) error {
+// resume says how to go on after an orderly end. If the read is complete after all, the next session is empty.
+func (r *reader) resume(ctx context.Context, end sessionEnd) error {
+	switch {
+	case r.ask.Count != nil && *r.ask.Count == 0:
+		return nil
+	case r.mayBeCutOff(end.complete):
+	case r.skipped:
+		return errAskAgain
+	default:
+		return nil
+	}
 	r.cuts++
+	r.goesStraightOn = end.onlyCompared || !r.follows()
 	if r.cuts == 2 && !r.follows() { // A slow caller might never reach a tail that moves.
 		if tail, _, err := r.s.tail(ctx, "If-Match", cmp.Or(r.id, "*")); err == nil && tail.SeqNum >= r.ask.Start {
 			r.ask.Count = new(min(tail.SeqNum-r.ask.Start, *cmp.Or(r.ask.Count, &tail.SeqNum)))
 		}
+		r.goesStraightOn = false // That request may have outlasted a restore.
 	}
-	if gave || r.cuts == 1 {
+	if end.gave || end.onlyCompared || r.cuts == 1 {
 		return errAskAgain
 	}
 	return errors.New("the proxy has ended the session")
@@ -174,48 +194,54 @@ func (r *reader) session(ctx context.Context) error {
 		}
 	}
 	var generation string
+	ask, compares := r.nextAsk()
 	r.sent = &request{
-		method: "GET", path: r.s.path() + "/records", query: r.ask.Query(), basin: r.s.basin,
+		method: "GET", path: r.s.path() + "/records", query: ask.Query(), basin: r.s.basin,
 		fields: []string{"Content-Type", s2.Session.ContentType(), "If-Match", cmp.Or(r.id, "*")}, want: frames,
 		onHeader: func(h http.Header) { generation = h.Get(s2.GenerationHeader) },
 	}
 	answer, err := r.s.c.send(ctx, r.sent)
-	if r.isRestored(generation) {
-		if mute.Stop(); err == nil {
-			_ = answer.Body.Close() // It would count as an open request of the tenant.
-		}
-		return r.checkPosition(ctx, generation)
+	if err == nil {
+		defer answer.Body.Close()
 	}
-	if err != nil {
+	switch {
+	case !compares && r.isRestored(generation):
+		return errAskAgain
+	case compares && err != nil:
+		return r.compareRefusal(err, generation)
+	case err != nil:
 		return err
+	case !compares:
+		r.generation = cmp.Or(generation, r.generation)
 	}
-	defer answer.Body.Close()
 	r.id, r.skipped = answer.Header.Get("Nova-Stream-Id"), false
-	r.generation = cmp.Or(generation, r.generation)
-	for complete, gave := true, false; ; {
+	for end := (sessionEnd{complete: true}); ; compares = false {
 		mute.Reset(silence)
 		f, err := s2.ReadFrame(answer.Body, nil)
 		mute.Stop()
 		switch {
-		case errors.Is(err, io.EOF) && r.ask.Count != nil && *r.ask.Count == 0:
-			return nil
-		case errors.Is(err, io.EOF) && r.mayBeCutOff(complete):
-			return r.resume(ctx, gave)
-		case errors.Is(err, io.EOF) && r.skipped:
-			return errAskAgain
 		case errors.Is(err, io.EOF):
-			return nil
+			return r.resume(ctx, end)
 		case err != nil:
 			return errors.Join(context.Cause(ctx), fmt.Errorf("the session broke off: %v", err))
+		case f.Status != 0 && compares:
+			return r.compareRefusal(s2.DecodeError(f.Status, f.Body), generation)
 		case f.Status != 0:
 			return s2.DecodeError(f.Status, f.Body)
 		}
-		r.heard++
 		b, err := s2.DecodeReadBatch(f.Body)
+		hadRecords := len(b.Records) > 0
+		if err == nil && compares {
+			err = r.compare(&b, generation)
+		}
 		if err != nil {
 			return err
 		}
-		complete, gave = b.Tail != nil && !r.follows(), gave || len(b.Records) > 0
+		end = sessionEnd{complete: b.Tail != nil && !r.follows(), gave: end.gave || len(b.Records) > 0, onlyCompared: hadRecords && len(b.Records) == 0}
+		if end.onlyCompared { // That is no progress, and must not renew the patience.
+			continue
+		}
+		r.heard++
 		if err := r.take(&b); err != nil {
 			return err
 		}
@@ -240,7 +266,11 @@ func (r *reader) take(b *s2.ReadBatch) error {
 	if r.ask.Count != nil {
 		r.ask.Count = new(*r.ask.Count - min(uint64(len(records)), *r.ask.Count))
 	}
-	if len(records) > 0 && !r.yield(records, nil) {
+	due := slices.IndexFunc(records, func(record s2.SequencedRecord) bool { return r.ask.Until != nil && record.Timestamp >= *r.ask.Until })
+	if due >= 0 {
+		records = records[:due]
+	}
+	if (len(records) > 0 && !r.yield(records, nil)) || due >= 0 {
 		return errEnough
 	}
 	return nil

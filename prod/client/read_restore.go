@@ -2,7 +2,6 @@ package client
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -36,35 +35,70 @@ func (r *reader) remember(b *s2.ReadBatch) {
 	}
 }
 
-// isRestored reports whether an answer's generation puts the reader's position in doubt.
+// nextAsk returns what the next session asks for, and whether that begins with the last record. A restore can repeat a
+// generation, and a disk's snapshot keeps it, so every reconnection compares that record. Doing so in the session itself
+// leaves no time for a restore in between.
+func (r *reader) nextAsk() (ask s2.Read, compares bool) {
+	ask, compares = r.ask, r.last != nil && !r.goesStraightOn
+	r.goesStraightOn = false
+	if !compares {
+		return ask, false
+	}
+	ask.Start, ask.Until = r.last.SeqNum, nil // Until could hide a record that differs. take applies it.
+	if ask.Count != nil {
+		ask.Count = new(max(*ask.Count, *ask.Count+1))
+	}
+	return ask, true
+}
+
+// isRestored reports whether an answer's generation proves a restore since the last comparison.
 func (r *reader) isRestored(generation string) bool {
 	return r.last != nil && r.generation != "" && generation != "" && generation != r.generation
 }
 
-// checkPosition reads the last record again. Unless that differs, it adopts the generation and returns errAskAgain.
-func (r *reader) checkPosition(ctx context.Context, generation string) error {
-	ask := s2.Read{From: s2.FromSeqNum, Start: r.last.SeqNum, Count: new(uint64(1))}
-	_, body, err := r.s.c.attempt(ctx, &request{
-		method: "GET", path: r.s.path() + "/records", query: ask.Query(), basin: r.s.basin,
-		fields: []string{"Accept", s2.Protobuf.ContentType(), "If-Match", cmp.Or(r.id, "*")}, want: success{media: s2.Protobuf},
-	})
-	var found s2.ReadBatch
-	if err == nil {
-		found, err = s2.DecodeReadBatch(body)
-	}
-	refusal, _ := errors.AsType[*s2.Error](err)
-	isLost := refusal != nil && refusal.Lost != nil
-	exists := len(found.Records) > 0 && found.Records[0].SeqNum == ask.Start
+// compare checks the first batch of a session that begins with the last record, and takes that record off it.
+func (r *reader) compare(b *s2.ReadBatch, generation string) error {
+	exists := len(b.Records) > 0 && b.Records[0].SeqNum == r.last.SeqNum
+	isShorter := b.Tail != nil && b.Tail.SeqNum <= r.last.SeqNum
 	switch {
-	case errors.As(err, new(*s2.OutOfRange)), exists && !r.last.matches(&found.Records[0]):
-		return fmt.Errorf("%w: record %d is no longer the one that this read has passed, and earlier ones may differ too: "+
-			"read the stream again from before the time of the copy", ErrDiverged, ask.Start)
-	case err != nil && !isLost:
-		return err
-	case !exists && r.s.c.warn != nil:
-		r.s.c.warn(fmt.Sprintf("the cluster was restored, and record %d of %s is gone, so the read's position cannot be checked: "+
-			"after the restore of an older copy, it may skip records", ask.Start, human.Quote(r.s.basin+"/"+r.s.name)))
+	case isShorter, exists && !r.last.matches(&b.Records[0]):
+		return r.diverged()
+	case exists:
+		b.Records = b.Records[1:]
+	default:
+		r.warnIfRestored(generation)
 	}
-	r.generation = generation
-	return errAskAgain
+	r.generation = cmp.Or(generation, r.generation)
+	return nil
+}
+
+// compareRefusal is compare for such a session that fails before its first batch.
+func (r *reader) compareRefusal(err error, generation string) error {
+	switch {
+	case errors.As(err, new(*s2.OutOfRange)):
+		return r.diverged()
+	case isUnreadable(err):
+		r.warnIfRestored(generation)
+		r.generation, r.goesStraightOn = cmp.Or(generation, r.generation), true
+		return errAskAgain
+	}
+	return err
+}
+
+// isUnreadable reports whether a read has stopped at a record that is lost, or has another key. Later ones may be fine.
+func isUnreadable(err error) bool {
+	return s2.HasCode(err, s2.CodeLost) || s2.HasCode(err, s2.CodeDecryptionFailed)
+}
+
+func (r *reader) diverged() error {
+	return fmt.Errorf("%w: record %d is no longer the one that this read has passed, and earlier ones may differ too: "+
+		"read the stream again from before the time of the copy", ErrDiverged, r.last.SeqNum)
+}
+
+// warnIfRestored is for a last record that is gone. Within a generation, that is an ordinary trim or loss.
+func (r *reader) warnIfRestored(generation string) {
+	if r.isRestored(generation) && r.s.c.warn != nil {
+		r.s.c.warn(fmt.Sprintf("the cluster was restored, and record %d of %s is gone, so the read's position cannot be checked: "+
+			"after the restore of an older copy, it may skip records", r.last.SeqNum, human.Quote(r.s.basin+"/"+r.s.name)))
+	}
 }

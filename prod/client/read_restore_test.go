@@ -61,25 +61,30 @@ func TestAFollowerChecksItsPositionAfterARestore(t *testing.T) {
 		"trimmed":                    {restored: "a b c d", trimTo: 3, want: "a b c d", warnings: 1},
 		"trimmed to the tail":        {restored: "a b c", trimTo: 4, want: "a b c", warnings: 1},
 	} {
-		withRebooting(t, func(t *testing.T, r *rebooting) {
-			r.replace(1, "a b c", 0)
-			var got, warnings []string
-			var failure error
-			s, ended := r.stream(client.OnWarning(func(text string) { warnings = append(warnings, text) })), make(chan struct{})
-			go func() {
-				defer close(ended)
-				for record, err := range s.Read(t.Context(), client.From(c.from), client.FollowUntil(time.Now().Add(time.Minute))) {
-					if _, isCommand := record.Command(); err == nil && !isCommand {
-						got = append(got, string(record.Body))
-					}
-					failure = err
-				}
-			}()
-			time.Sleep(30 * time.Second)
-			r.replace(2, c.restored, c.trimTo)
-			if <-ended; !slices.Equal(got, strings.Fields(c.want)) || !errors.Is(failure, c.err) || len(warnings) != c.warnings {
-				t.Errorf("%s: %q, with the warnings %q and the error %v", name, got, warnings, failure)
+		for _, generation := range []uint32{3, 1, 2} {
+			if generation == 2 && c.warnings > 0 { // That looks like a trim.
+				c.warnings = 0
 			}
-		})
+			withRebooting(t, func(t *testing.T, r *rebooting) {
+				r.replace(2, "a b c", 0)
+				var got, warnings []string
+				var failure error
+				s, ended := r.stream(client.OnWarning(func(text string) { warnings = append(warnings, text) })), make(chan struct{})
+				go func() {
+					defer close(ended)
+					for record, err := range s.Read(t.Context(), client.From(c.from), client.FollowUntil(time.Now().Add(time.Minute))) {
+						if _, isCommand := record.Command(); err == nil && !isCommand {
+							got = append(got, string(record.Body))
+						}
+						failure = err
+					}
+				}()
+				time.Sleep(30 * time.Second)
+				r.replace(generation, c.restored, c.trimTo)
+				if <-ended; !slices.Equal(got, strings.Fields(c.want)) || !errors.Is(failure, c.err) || len(warnings) != c.warnings {
+					t.Errorf("%s, generation %d: %q, with the warnings %q and the error %v", name, generation, got, warnings, failure)
+				}
+			})
+		}
 	}
 }

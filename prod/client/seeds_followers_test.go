@@ -85,7 +85,7 @@ func (s *proxySeed) restoreCopy() {
 	}
 	s.kill(serverNames...)
 	s.proxy.own.Store(&ownAnswer{status: http.StatusNotFound})
-	s.store = newMemoryStore(s.Case, s.store.generation+1)
+	s.store = newMemoryStore(s.Case, steptest.Pick(s.Case, "generation", s.store.generation, s.store.generation+1, 1))
 	s.startAll()
 	s.must(s.direct.Create(s.ctx, s2.StreamConfig{}))
 	for range steptest.Pick(s.Case, "appends", 3, 1, 0) {

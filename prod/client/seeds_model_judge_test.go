@@ -105,7 +105,7 @@ func (r *modelRun) work(ctx context.Context) {
 // noteRead models the pauses after failures, which double up to 20 seconds for an outage, and else to ten minutes.
 func (r *modelRun) noteRead(key string, err error) {
 	last, longest := r.retries[key], 10*time.Minute
-	if time.Now().Before(last.at) {
+	if time.Now().Before(last.at) && !r.ended[r.generation] { // In a repeated generation, the failures may be of another history.
 		r.Errorf("a failing stream must be asked ever less often: after %d failures it is %v early", last.failures, time.Until(last.at))
 	}
 	switch {
@@ -125,6 +125,20 @@ func (r *modelRun) noteRead(key string, err error) {
 		longest = 20 * time.Second
 	}
 	r.retries[key], r.metFailure = retry{last.failures + 1, time.Now().Add(min(2*time.Second<<min(last.failures, 10), longest))}, true
+}
+
+// excuseUnnoticeableRestore forgets what the worker has passed if a restore has repeated a generation, and has left
+// nothing to compare: the record before the position was skipped, or is gone.
+func (r *modelRun) excuseUnnoticeableRestore(v *version, from uint64) {
+	passed := r.passed[v.ID]
+	next := uint64(len(passed))
+	if !r.ended[r.generation] || v.beginsWith(passed) || next > uint64(len(v.timestamps)) || from+1 < next {
+		return
+	}
+	isLost := v.lost != nil && v.lost.First < next && next <= v.lost.Last+1
+	if passed[next-1] == 0 || next <= v.first || isLost {
+		r.passed[v.ID] = make([]uint64, next)
+	}
 }
 
 // fails reports whether a function of the program fails now.
@@ -214,7 +228,7 @@ func (r *modelRun) report(n client.Notice) {
 		isTrue, isMissed = some(func(v *version) bool { return isLost(v, n.From) }), true
 		r.pass(n.ID, n.From, make([]uint64, n.To-n.From))
 	case client.Unchecked:
-		isTrue = r.generation > 1 && some(func(v *version) bool {
+		isTrue = r.restores > 0 && some(func(v *version) bool {
 			wasRead := some(func(read *version) bool { return read.CreatedAt.Equal(v.CreatedAt) && read.beginsWith(r.passed[n.ID]) })
 			return wasRead && (n.To <= v.first || isLost(v, n.To-1))
 		})
@@ -223,8 +237,9 @@ func (r *modelRun) report(n client.Notice) {
 		isTrue, isMissed = r.rolledBack, true
 		delete(r.passed, n.ID)
 	case client.Deleted:
-		isTrue = some(func(v *version) bool { return v.deleted }) || (r.rolledBack && n.Restored)
-		isTrue = isTrue && (r.generation > 1 || (!n.Restored && n.To >= r.listed[n.ID]))
+		looksDeleted := r.listedIn[idInGeneration{n.ID, r.generation}] // A restore has repeated its generation.
+		isTrue = some(func(v *version) bool { return v.deleted }) || (r.rolledBack && (n.Restored || looksDeleted))
+		isTrue = isTrue && (r.restores > 0 || (!n.Restored && n.To >= r.listed[n.ID]))
 		isMissed = n.Restored || n.From < n.To
 		r.pass(n.ID, n.From, nil)
 		delete(r.passed, n.ID)

@@ -30,7 +30,7 @@ func TestSeedsOfDeliveries(t *testing.T) {
 	coverage := steptest.Cover(t, "a run without Follow fails", "a failed stream is read again")
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &modelSeed{Case: c, coverage: coverage, disk: memfs.New(1 << 20), live: map[string]*version{}, generation: 1, saved: progress{}}
-		s.unlisted = map[string]bool{}
+		s.unlisted, s.ended, s.listedIn = map[string]bool{}, map[uint32]bool{}, map[idInGeneration]bool{}
 		c.Steps, s.latency = 36, steptest.Pick(c, "latency", time.Millisecond, 90*time.Millisecond)
 		s.names = []string{"s/a", "s/b", "t/a", "s/c", "t/b"}[:steptest.Pick(c, "streams", 3, 1, 5)]
 		s.servers = steptest.Pick(c, "servers", "new", "old,new", "down,new")
@@ -70,6 +70,10 @@ type modelSeed struct {
 	lastID, copiedID int
 	clock            uint64 // gives each record a timestamp of its own
 	generation       uint32
+	copiedIn         uint32 // the generation of copied
+	restores         int
+	ended            map[uint32]bool // generations; one can begin again
+	listedIn         map[idInGeneration]bool
 	rolledBack       bool
 	cluster          string
 	listRefusal      error
@@ -84,6 +88,11 @@ type modelSeed struct {
 	initial  map[string]uint64 // the tails of the first list, by id
 	unlisted map[string]bool
 	failing  string // the function of the worker that fails next
+}
+
+type idInGeneration struct {
+	id         string
+	generation uint32
 }
 
 // version is a stream in one generation.
@@ -151,21 +160,28 @@ func cloneVersions(all map[string]*version) map[string]*version {
 	return clones
 }
 
-// restore begins a generation whose tails may have fallen. With copies, it takes one and goes back to it by turns.
+// restore begins a generation whose tails may have fallen. With copies, it takes one and goes back to it by turns. The
+// generation then follows the copy's, or is the copy's as after a disk's snapshot, and so can repeat or fall.
 func (s *modelSeed) restore(withCopies bool) {
 	if withCopies && s.copied == nil {
-		s.copied, s.copiedID = cloneVersions(s.live), s.lastID
+		s.copied, s.copiedID, s.copiedIn = cloneVersions(s.live), s.lastID, s.generation
 		return
 	}
 	s.history, s.live = slices.AppendSeq(s.history, maps.Values(s.live)), cloneVersions(s.live)
+	s.ended[s.generation] = true
+	s.generation++
+	s.restores++
 	if withCopies {
-		s.live, s.lastID, s.copied, s.rolledBack = s.copied, s.copiedID, nil, true
+		s.live, s.lastID, s.rolledBack = cloneVersions(s.copied), s.copiedID, true
+		s.generation = s.copiedIn + uint32(s.Below("generations after the copy's", 2))
+		if s.Below("the copy is kept", 2) == 0 {
+			s.copied = nil
+		}
 	}
 	fall := steptest.Pick[uint64](s.Case, "the tails fall by", 0, 0, 2)
 	for _, v := range s.live {
 		v.listed -= min(v.listed, fall)
 	}
-	s.generation++
 	s.hold(5 * time.Second) // The reads of the last list fail.
 	for range s.Below("appends", 3) {
 		s.grownStream()
@@ -285,6 +301,7 @@ func (r *modelRun) list(request *http.Request) ([]byte, error) {
 		if v.listed > 0 {
 			v.MinTail, v.LastTimestamp = &v.listed, v.timestamps[v.listed-1]
 		}
+		r.listedIn[idInGeneration{v.ID, r.generation}] = true
 		page.Streams, r.listed[v.ID] = append(page.Streams, v.StreamTail), v.listed
 	}
 	r.hasListed = true
@@ -304,11 +321,26 @@ func (r *modelRun) read(request *http.Request) ([]byte, error) {
 		return nil, s2.Errorf(s2.CodeStreamNotFound, "deleted")
 	case v.trouble != "":
 		err = s2.Errorf(v.trouble, "trouble")
+	case ask.Start >= uint64(max(len(v.timestamps), len(r.passed[id]))): // The list is from before a restore.
+		err = &s2.OutOfRange{Tail: s2.Position{SeqNum: uint64(len(v.timestamps))}}
+	case ask.Start < uint64(len(r.passed[id])) && *ask.Count > 1 && v.needsSecondRead(r.passed[id]): // That one counts.
+		r.excuseUnnoticeableRestore(v, ask.Start)
+		return v.read(ask)
 	}
 	if r.noteRead(id+" "+generation, err); err != nil {
 		return nil, err
 	}
+	r.excuseUnnoticeableRestore(v, ask.Start)
 	return v.read(ask)
+}
+
+// needsSecondRead reports whether a read from the last delivered record gives none after it, and shows no difference.
+func (v *version) needsSecondRead(passed []uint64) bool {
+	last, tail := uint64(len(passed)-1), uint64(len(v.timestamps))
+	isLost := func(n uint64) bool { return v.lost != nil && v.lost.First <= n && n <= v.lost.Last }
+	isSame := v.first <= last && last < tail && v.timestamps[last] == passed[last]
+	isTrimmed := last < tail && tail <= v.first
+	return isTrimmed || isLost(max(last, v.first)) || (isSame && (isLost(last+1) || last+1 == tail))
 }
 
 func (v *version) read(ask s2.Read) ([]byte, error) {

@@ -30,13 +30,14 @@ type oneStream struct {
 	token      string
 	clock      uint64
 	generation int
+	restores   int // each ends all sessions
 	changed    chan struct{}
 
-	fates       []fate // of the next requests and batches
-	met         map[fate]int
-	appended    []uint64 // the numbers of the records that requests have brought
-	singles     int      // acknowledged appends outside sessions
-	onHeartbeat func()
+	fates    []fate // of the next requests and batches
+	met      map[fate]int
+	appended []uint64            // the numbers of the records that requests have brought
+	singles  int                 // acknowledged appends outside sessions
+	onBatch  func(*s2.ReadBatch) // just before a session delivers it
 
 	readRefusal s2.Code // answers all reads until readableAt
 	readableAt  time.Time
@@ -55,7 +56,7 @@ const (
 func newOneStream(c *steptest.Case) *oneStream {
 	return &oneStream{
 		Case: c, latency: steptest.Pick(c, "latency", time.Millisecond, 70*time.Millisecond), via: steptest.Pick(c, "via", "", "proxy"),
-		generation: 1, changed: make(chan struct{}), met: map[fate]int{},
+		generation: 1, changed: make(chan struct{}), met: map[fate]int{}, onBatch: func(*s2.ReadBatch) {},
 	}
 }
 
@@ -133,8 +134,8 @@ func (s *oneStream) RoundTrip(r *http.Request) (*http.Response, error) {
 	isSession := r.Header.Get("Content-Type") == s2.Session.ContentType()
 	var session func(io.Writer) error
 	body, err := s.attempt(r.Context(), func() ([]byte, error) {
-		generation := s.generation
-		w.Header().Set(s2.GenerationHeader, fmt.Sprint(generation))
+		restores := s.restores
+		w.Header().Set(s2.GenerationHeader, fmt.Sprint(s.generation))
 		switch {
 		case strings.HasSuffix(r.URL.Path, "/tail"):
 			media = s2.JSON
@@ -154,7 +155,7 @@ func (s *oneStream) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		ask.Count = cmp.Or(ask.Count, new(uint64(math.MaxUint64)))
 		if err != nil || isSession {
-			media, session = s2.Session, func(to io.Writer) error { return s.sendBatches(r.Context(), &ask, generation, to) }
+			media, session = s2.Session, func(to io.Writer) error { return s.sendBatches(r.Context(), &ask, restores, to) }
 			return nil, err
 		}
 		return s.nextBatch(&ask).Encode(s2.Encoding{Media: media}), nil
@@ -231,18 +232,19 @@ func (s *oneStream) nextBatch(ask *s2.Read) *s2.ReadBatch {
 	return b
 }
 
-func (s *oneStream) sendBatches(ctx context.Context, ask *s2.Read, generation int, to io.Writer) error {
+func (s *oneStream) sendBatches(ctx context.Context, ask *s2.Read, restores int, to io.Writer) error {
 	for *ask.Count > 0 {
 		var b *s2.ReadBatch
 		var changed chan struct{}
 		message, err := s.attempt(ctx, func() ([]byte, error) {
-			if s.generation != generation {
+			if s.restores != restores {
 				return nil, io.ErrUnexpectedEOF
 			}
 			b, changed = s.nextBatch(ask), s.changed
 			return b.Encode(s2.Encoding{Media: s2.Protobuf}), nil
 		})
 		if err == nil {
+			s.Locked(func() { s.onBatch(b) })
 			err = writeFrame(to, message)
 		}
 		switch {
@@ -250,8 +252,6 @@ func (s *oneStream) sendBatches(ctx context.Context, ask *s2.Read, generation in
 			return err
 		case b.Tail == nil:
 			continue
-		case b.Records == nil:
-			s.Locked(s.onHeartbeat)
 		}
 		select {
 		case <-changed:

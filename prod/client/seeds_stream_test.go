@@ -22,11 +22,7 @@ import (
 func TestSeedsOfAReaderAcrossRestores(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &restoredReader{oneStream: newOneStream(c), equalBodies: c.Below("equal bodies", 2) == 0}
-		s.onHeartbeat = func() {
-			if s.passed == nil {
-				s.passed = new(s.records[len(s.records)-1])
-			}
-		}
+		s.onBatch = s.noteBatch
 		s.produce(3)
 		// A tail tells records apart only by their timestamps.
 		s.fromTail = s.equalBodies && c.Below("from the tail", 2) == 0
@@ -58,7 +54,17 @@ type restoredReader struct {
 	fromTail    bool
 	produced    uint64
 	passed      *s2.SequencedRecord
+	seenIn      int  // the generation of the last batch that the reader has got
 	warned      bool // since the last record
+	cannotTell  bool // since then, a restore has looked like a trim of that record
+}
+
+func (s *restoredReader) noteBatch(b *s2.ReadBatch) {
+	if s.passed == nil && b.Records == nil {
+		s.passed = new(s.records[len(s.records)-1])
+	}
+	s.cannotTell = s.cannotTell || (s.hasDiverged() && s.passed.SeqNum < s.first && s.generation == s.seenIn)
+	s.seenIn = s.generation
 }
 
 func (s *restoredReader) produce(records int) {
@@ -74,7 +80,8 @@ func (s *restoredReader) produce(records int) {
 
 func (s *restoredReader) restore() {
 	s.records = s.records[:max(1, len(s.records)-steptest.Pick(s.Case, "records lost", 0, 1, 4))]
-	s.first, s.generation = min(s.first, s.tail().SeqNum-1), s.generation+1
+	s.first, s.restores = min(s.first, s.tail().SeqNum-1), s.restores+1
+	s.generation = max(1, s.generation+steptest.Pick(s.Case, "further generations", 0, 1, -1))
 	s.wake()
 	s.produce(steptest.Pick(s.Case, "records", 5, 0, 1))
 	s.drawFates()
@@ -120,12 +127,12 @@ func (s *restoredReader) judge(r *s2.SequencedRecord, err error) {
 		r = nil
 	case err != nil:
 		s.Errorf("only the loss of its last record may end a read: %v", err)
-	case s.hasDiverged() && !s.warned:
+	case s.hasDiverged() && !s.warned && !s.cannotTell:
 		s.Errorf("a read must not go on silently in another history: record %d follows %+v", r.SeqNum, s.passed)
 	case r.SeqNum != next && (s.passed != nil || !s.fromTail):
 		s.Errorf("a read must deliver each record once: %d comes instead of %d", r.SeqNum, next)
 	}
-	s.passed, s.warned = r, false
+	s.passed, s.warned, s.cannotTell = r, false, false
 }
 
 // A Writer appends while others append, trim and fence, and while requests fail. The model knows who has sent each

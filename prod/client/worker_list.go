@@ -145,7 +145,8 @@ func (r *work) forgetAllBut(seen map[string]bool, origin s2.ListOrigin) {
 	}
 }
 
-// forget drops a stream that is gone. If the cluster was restored since it was last seen, nobody may have deleted it.
+// forget drops a stream that is gone. If the generation has changed since it was last seen, nobody may have deleted
+// it: a takeover looks like the restore of a copy.
 func (r *work) forget(p positions.Position, restored bool) {
 	r.Report(Notice{
 		Kind: Deleted, Stream: p.Stream, ID: p.ID, From: p.Next, To: max(p.Next, p.Listed),

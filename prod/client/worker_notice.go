@@ -12,7 +12,7 @@ type Notice struct {
 	Stream, ID string // empty for ListFailed and NoStreams
 	From, To   uint64 // the records from From up to, but not including, To
 	Err        error  // of ReadFailed and ListFailed
-	// Restored says of a Deleted stream that it has vanished across a restore: a restored copy may lack it.
+	// Restored says of a Deleted stream that it has vanished across a restore or a takeover: a restored copy may lack it.
 	Restored bool
 	// Missed says that the worker's results lack records, or that a restore may have lost some. It is false for
 	// a trimmed beginning that is older than the file of positions, and for a deletion without known unread records.
@@ -58,7 +58,7 @@ func (n Notice) String() string {
 		return fmt.Sprintf("%s: %s are permanently lost", name, records)
 	case Deleted:
 		if n.Restored {
-			return fmt.Sprintf("%s is gone after a restore, and may be lost: it was deleted, or a restored copy lacks it. Records from %d on were not read", name, n.From)
+			return fmt.Sprintf("%s is gone after a restore or a takeover, and may be lost: it was deleted, or a restored copy lacks it. Records from %d on were not read", name, n.From)
 		}
 		if n.From < n.To {
 			return fmt.Sprintf("%s was deleted before %s were read", name, records)

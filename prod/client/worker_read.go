@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,23 +26,51 @@ type backlog struct {
 	retryAt  time.Time
 }
 
-// isChecked reports whether the stream is known to have the records that were delivered.
+// isChecked reports whether the position is of the listed generation. That does not rule out a restore: one can repeat a
+// generation, and a disk's snapshot keeps it.
 func (b *backlog) isChecked(p positions.Position) bool { return p.Generation == b.origin.Generation }
 
 type readResult struct {
-	of    *backlog
-	batch s2.ReadBatch
-	err   error
+	of       *backlog
+	batch    s2.ReadBatch
+	err      error
+	diverged bool // the stream no longer has the last delivered record
 }
 
-// readBacklog reads one batch from a position, or the record before it if the position must be checked. It makes a
-// single attempt, which only the listed stream, cluster and generation answer.
+// readBacklog reads one batch from a position, or nothing new if the position must be checked. It begins with the last
+// delivered record, to compare it. Within a generation, one that is gone or was skipped is passed over.
 func (c *Client) readBacklog(ctx context.Context, basin string, b *backlog, p positions.Position) readResult {
-	ask := s2.Read{From: s2.FromSeqNum, Start: p.Next - 1, Count: new(uint64(1))}
-	if b.isChecked(p) {
-		most := sizes.Limit[uint64](s2.MaxBatchRecords, 2) >> (2 * b.failures) // A shorter read may succeed.
-		ask.Start, *ask.Count = p.Next, max(1, min(most, minTail(b.StreamTail)-p.Next))
+	if !b.isChecked(p) {
+		return c.readFromLast(ctx, basin, b, p, 0)
 	}
+	most := sizes.Limit[uint64](s2.MaxBatchRecords, 2) >> (2 * b.failures) // A shorter read may succeed.
+	count := max(1, min(most, minTail(b.StreamTail)-p.Next))
+	if p.Next == 0 || p.Timestamp == 0 {
+		return c.readBatch(ctx, basin, b, p.Next, count)
+	}
+	result := c.readFromLast(ctx, basin, b, p, count)
+	if records := result.batch.Records; len(records) > 0 && records[0].SeqNum < p.Next {
+		result.batch.Records = records[1:]
+	}
+	hasNothingNew := result.err == nil && len(result.batch.Records) == 0 // A large record can fill a read.
+	if !result.diverged && (hasNothingNew || isUnreadable(result.err)) {
+		return c.readBatch(ctx, basin, b, p.Next, count)
+	}
+	return result
+}
+
+// readFromLast reads the last delivered record and some more, and compares its timestamp.
+func (c *Client) readFromLast(ctx context.Context, basin string, b *backlog, p positions.Position, more uint64) readResult {
+	result := c.readBatch(ctx, basin, b, p.Next-1, 1+more)
+	found := result.batch.Records
+	differs := len(found) > 0 && found[0].SeqNum == p.Next-1 && found[0].Timestamp != p.Timestamp
+	result.diverged = differs || errors.As(result.err, new(*s2.OutOfRange))
+	return result
+}
+
+// readBatch makes a single attempt, which only the listed stream, cluster and generation answer.
+func (c *Client) readBatch(ctx context.Context, basin string, b *backlog, from, count uint64) readResult {
+	ask := s2.Read{From: s2.FromSeqNum, Start: from, Count: &count}
 	_, body, err := c.attempt(ctx, &request{
 		method: "GET", path: c.Stream(basin, b.Name).path() + "/records", query: ask.Query(), basin: basin, want: success{media: s2.Protobuf},
 		fields: []string{
@@ -56,7 +85,7 @@ func (c *Client) readBacklog(ctx context.Context, basin string, b *backlog, p po
 	if err == nil && len(batch.Records) == 0 && batch.Tail == nil {
 		err = errors.New("the answer to a read has neither a record nor the tail")
 	}
-	return readResult{b, batch, err}
+	return readResult{of: b, batch: batch, err: err}
 }
 
 // take moves a position by the result of a read, and queues the stream again if it is still behind.
@@ -65,14 +94,16 @@ func (r *work) take(ctx context.Context, result readResult) error {
 	p, _ := r.file.Get(b.ID)
 	b.queued = false
 	refusal, _ := errors.AsType[*s2.Error](result.err)
-	_, beyondTail := errors.AsType[*s2.OutOfRange](result.err)
 	isLost := refusal != nil && refusal.Lost != nil
 	switch {
 	case s2.HasCode(result.err, s2.CodeStreamNotFound):
 		r.forget(p, false)
 		return nil
-	case !b.isChecked(p) && (result.err == nil || beyondTail || isLost):
-		p = r.check(b, p, result.batch.Records, beyondTail)
+	case result.diverged: // Nothing says since when, so the stream begins anew.
+		r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next, Missed: true})
+		p.Next, p.Timestamp, p.Generation = 0, 0, b.origin.Generation
+	case !b.isChecked(p) && (result.err == nil || isLost):
+		p = r.adopt(b, p, result.batch.Records)
 	case isLost && refusal.Lost.First > p.Next: // The records before them are trimmed.
 		p = r.skip(Trimmed, p, min(refusal.Lost.First, tail))
 	case isLost && refusal.Lost.Last >= p.Next:
@@ -80,8 +111,8 @@ func (r *work) take(ctx context.Context, result readResult) error {
 	case result.err != nil:
 		r.backOff(b, result.err)
 		return nil
-	case len(result.batch.Records) == 0:
-		p = r.skip(Trimmed, p, tail)
+	case len(result.batch.Records) == 0: // The listed tail can be from before a restore.
+		p = r.skip(Trimmed, p, min(tail, result.batch.Tail.SeqNum))
 	default:
 		var err error
 		if p, err = r.deliver(ctx, b, p, result.batch.Records); err != nil {
@@ -95,7 +126,7 @@ func (r *work) take(ctx context.Context, result readResult) error {
 	case p.Next < tail:
 		r.enqueue(b)
 	case p.Next == tail:
-		p.Timestamp = b.LastTimestamp // The last record may have been skipped.
+		p.Timestamp = cmp.Or(p.Timestamp, b.LastTimestamp) // The last record may have been skipped.
 		delete(r.behind, b.ID)
 	default: // The metastore has fallen back, and is yet to absorb the records again. Until then they can be lost.
 		p.Generation = 0
@@ -142,15 +173,9 @@ func (r *work) skip(why NoticeKind, p positions.Position, to uint64) positions.P
 	return p
 }
 
-// check compares the last delivered record with what the stream has there now. If they differ, nothing says
-// since when, so the stream begins anew.
-func (r *work) check(b *backlog, p positions.Position, found []s2.SequencedRecord, beyondTail bool) positions.Position {
-	exists := len(found) > 0 && found[0].SeqNum == p.Next-1
-	switch {
-	case beyondTail, exists && found[0].Timestamp != p.Timestamp:
-		r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next, Missed: true})
-		p.Next, p.Timestamp = 0, 0
-	case !exists:
+// adopt moves a position that has not diverged into the listed generation.
+func (r *work) adopt(b *backlog, p positions.Position, found []s2.SequencedRecord) positions.Position {
+	if len(found) == 0 || found[0].SeqNum != p.Next-1 {
 		r.Report(Notice{Kind: Unchecked, Stream: p.Stream, ID: p.ID, To: p.Next})
 	}
 	p.Generation = b.origin.Generation

@@ -211,7 +211,7 @@ func TestAWorkerFailsOnceForRecordsThatItHasMissed(t *testing.T) {
 
 		s.generation++
 		delete(s.streams, "m/restored")
-		s.wantRun(1, "", "m/restored is gone after a restore")
+		s.wantRun(1, "", "m/restored is gone after a restore or a takeover")
 		s.wantRun(0, "", "")
 	})
 }
