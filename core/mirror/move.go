@@ -105,16 +105,17 @@ func (s Start) Decide() Fitness {
 // Decide also allows a bucket of which it shows nothing.
 func (s Start) IsConfirmed() bool {
 	order := s.compare()
-	return !s.Several && (order == level || (order == ahead && s.ProposedIn == s.Site))
+	isLevel := order == level && !s.ProposedIn.isOtherThan(s.Site) // Another tool's duplicate can lag within a term.
+	return !s.Several && (isLevel || (order == ahead && s.ProposedIn == s.Site))
 }
 
 // isTakenInThisTerm reports whether the bucket was copied during the metastore's term, and then taken by a
-// restore that has not begun its generation. A source, unlike a copy, has a note about its last run.
+// restore that has not begun its generation. A source, unlike a copy, has notes about its runs.
 func (s Start) isTakenInThisTerm() bool {
-	run := lastRun(s.Listed)
 	began, isDated := core.AttemptTime(s.Nonce)
-	isCopied := isDated && run.Began() >= began && !Has(s.Listed, DonePrefix+string(run))
-	return isCopied && Has(s.Listed, MovesPrefix+Restored) && s.ProposedIn.isOtherThan(s.Site)
+	isCopied := isDated && lastRun(s.Listed).Began() >= began && !Has(s.Listed, DonePrefix) && !Has(s.Listed, FailedPrefix)
+	mayBeElsewhere := s.ProposedIn.isOtherThan(s.Site) || (s.ProposedIn == "" && s.Receipt != "")
+	return isCopied && Has(s.Listed, MovesPrefix+Restored) && mayBeElsewhere
 }
 
 func (s Start) isMarked() bool {

@@ -24,6 +24,7 @@ func TestOnWhichBucketsAClusterStarts(t *testing.T) {
 		s.State, s.Listed = nil, slices.DeleteFunc(s.Listed, func(item core.Item) bool { return strings.HasPrefix(item.Key, Prefix) })
 	}
 	restored, receipt := func(s *Start) { s.Generation, s.Term = 2, 1 }, func(s *Start) { s.Receipt = MovesPrefix + "a" }
+	beforeTheRun := func(s *Start) { s.Nonce = "p/0/0" }
 	check := func(name string, want Fitness, changes ...func(*Start)) {
 		chosen := []core.Item{{Key: keys.Slot("s", 1, 0)}, {Key: keys.TermObject(1, 3)}, {Key: keys.Backup{Generation: 1, Rev: 7}.Manifest()}}
 		plan := new(State).Plan(NewRun(1, "a"), nil, nil, chosen)
@@ -66,6 +67,7 @@ func TestOnWhichBucketsAClusterStarts(t *testing.T) {
 	check("a copy that the directory has restored", Own, own, receipt, has(MovesPrefix+Restored))
 	check("a rehearsal, after a term of an earlier release", OtherUpload, own, receipt, has(MovesPrefix+Restored), has(keys.GenerationObject(2)))
 	check("a restored copy, whose metastore is rolled back", Own, own, receipt, here, has(MovesPrefix+Restored), has(keys.TermObject(1, 4)))
+	check("a restore that was interrupted at once, after a term of an earlier release", Diverged, own, receipt, has(MovesPrefix+Restored), beforeTheRun)
 	for _, use := range []func(*Start){toRestore, toCopy} {
 		check("a copy that no server has used", Unused, use)
 		check("also with a damaged state", Unused, use, damaged)
@@ -80,7 +82,9 @@ func TestOnWhichBucketsAClusterStarts(t *testing.T) {
 		check("whose object is written", Own, use, own, elsewhere, has(keys.TermObject(1, 4)), func(s *Start) { s.Proposed = 4 })
 		check("a rehearsal with a later term", Diverged, use, own, elsewhere, has(keys.TermObject(1, 4)))
 		check("a rehearsal with a later generation", Diverged, use, own, elsewhere, has(keys.GenerationObject(2)))
-		check("a restore that was interrupted at once", Diverged, use, own, elsewhere, has(MovesPrefix+Restored), func(s *Start) { s.Nonce = "p/0/0" })
+		check("a restore that was interrupted at once", Diverged, use, own, elsewhere, has(MovesPrefix+Restored), beforeTheRun)
+		check("a duplicate of a source whose last run has failed", Own, use, own, elsewhere, has(MovesPrefix+Restored), beforeTheRun, has(FailedPrefix+"a"))
+		check("a source that was restored, and left before its first term", Abandoned, use, own, restored, elsewhere, has(keys.GenerationObject(2)))
 		check("a duplicate of a bucket that was restored earlier", Own, use, own, elsewhere, has(MovesPrefix+Restored), func(s *Start) { s.Nonce = "p/0/2" })
 		check("a metastore that is rolled back", Own, use, own, here, has(keys.TermObject(1, 4)))
 		check("with another spelling", Own, use, own, in("gs://here"), has(keys.TermObject(1, 4)))
@@ -88,6 +92,16 @@ func TestOnWhichBucketsAClusterStarts(t *testing.T) {
 		check("an empty metastore", Own, use, own, func(s *Start) { s.Progress = Progress{} })
 		check("a replica that lags", Own, use, own, later, func(s *Start) { s.Several = true })
 		check("and is now the only one", Own, use, own, later, func(s *Start) { s.ProposedIn = SeveralSites })
+	}
+}
+
+func TestAMetastoreConfirmsOnlyTheBucketOfItsTerm(t *testing.T) {
+	here := SiteOf("s3://here")
+	for takenIn, want := range map[Site]bool{here: true, "": true, SiteOf("s3://original"): false} {
+		s := Start{Progress: Progress{Generation: 1, Term: 3, ProposedIn: takenIn}, Site: here, Listed: []core.Item{{Key: keys.TermObject(1, 3)}}}
+		if s.IsConfirmed() != want {
+			t.Errorf("with a term of site %q, want %t", takenIn, want)
+		}
 	}
 }
 

@@ -64,7 +64,7 @@ func (s Start) compare() order {
 		return inEarlierGeneration
 	case generation > s.Generation, term > max(s.Term, s.Proposed):
 		return ahead
-	case term == 0 && s.Term > 0:
+	case term == 0 && s.Term > 0 && !s.ProposedIn.isOtherThan(s.Site): // It may have lost the term's object.
 		return unknown
 	case term < s.Term:
 		return inEarlierTerm

@@ -6,6 +6,7 @@
 package target
 
 import (
+	"slices"
 	"strings"
 
 	"nova/internal/remedy"
@@ -75,6 +76,12 @@ func (t Target) Value(flag string) string { return t.Settings[flag].Value }
 
 // Source says what has given a setting.
 func (t Target) Source(flag string) Source { return t.Settings[flag].Source }
+
+// HasBucketOfDirectory reports whether the name and the address of the standard bucket are the directory's own.
+func (t Target) HasBucketOfDirectory() bool {
+	isGiven := func(flag string) bool { return t.Value(flag) != "" && t.Source(flag) != Directory }
+	return t.Source(standard) == Directory && !slices.ContainsFunc(placeOfBuckets, isGiven)
+}
 
 // IsDev reports whether the command joins a running nova dev.
 func (t Target) IsDev() bool { return t.Value(DevAccessKey) != "" }

@@ -77,6 +77,17 @@ func TestSettingsFollowTheirCluster(t *testing.T) {
 }
 
 // A setting that a target leaves open, such as the prefix in an etcd, is still the environment's to give.
+func TestAnotherAddressIsNotTheBucketOfADirectory(t *testing.T) {
+	for line, want := range map[string]bool{
+		"--data=served": true, "--data=served NOVA_S3=other": true,
+		"--data=served --s3=old": false, "--data=served --s3-prefix=old": false, "NOVA_DATA=served NOVA_S3=old": false,
+	} {
+		if got, err := Resolve(sourcesOf(strings.Fields(line)), needs(Buckets)); err != nil || got.HasBucketOfDirectory() != want {
+			t.Errorf("%s: %v, %v; want %t", line, got, err, want)
+		}
+	}
+}
+
 func TestATargetsArgumentsResolveToIt(t *testing.T) {
 	values := map[string][]string{
 		"data": {"files", "served", "tls", "lost"}, "etcd": {"e", "f"}, "postgres": {"postgres://p", "postgres://q"},
