@@ -102,6 +102,7 @@ func New(addresses string, options ...Option) (*Client, error) {
 	if len(c.stars) == 0 {
 		return nil, errors.New("there is no address of a star: give one like http://127.0.0.1:7070")
 	}
+	c.route.redirects = make([]atomic.Pointer[int], len(c.stars))
 	for _, o := range options {
 		o(c)
 	}
@@ -134,8 +135,9 @@ type request struct {
 	onHeader     func(http.Header) // is told of each answer, also of a refusal; or nil
 
 	// send sets these for each attempt.
-	server int64 // the index of the star
-	resent bool  // a star may have done it before a redirect: see Client.follow
+	server  int64 // the index of the star
+	resent  bool  // a star may have done it before a redirect: see Client.follow
+	asUsual bool  // it has met no more redirects than its route is known to have
 }
 
 // send sends a request to one star, once. The caller closes the answer's body.
@@ -195,7 +197,7 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	c.route.learn(answer)
 	if r.want.matchesHeader(answer) {
 		if r.want == frames { // Other types of content prove no star.
-			c.route.confirm(answer)
+			c.route.confirm(r.server, answer)
 		}
 		if c.warn != nil {
 			for _, text := range answer.Header.Values(s2.WarningHeader) {
@@ -217,7 +219,7 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 			return nil, fmt.Errorf("%s %s at %s: the answer broke off: %w", r.method, r.path, star, err)
 		}
 	}
-	return nil, c.failure(answer, text)
+	return nil, c.failure(r, answer, text)
 }
 
 // unreached is the error of a star that took no connection.
@@ -278,10 +280,10 @@ func (c *Client) attempt(ctx context.Context, r *request) (answer *http.Response
 	if err == nil && !r.want.matchesBody(body) {
 		err = c.notAStar(answer, body)
 	} else if err == nil {
-		c.route.confirm(answer)
+		c.route.confirm(r.server, answer)
 	}
 	if err != nil && r.resent {
-		err = afterRedirect{err}
+		err = afterRedirect{err, r.asUsual}
 	}
 	c.leaveAfter(ctx, r, err)
 	return answer, body, err

@@ -52,13 +52,20 @@ func (s success) matchesBody(body []byte) bool {
 }
 
 // failure returns the error of a response that is no success.
-func (c *Client) failure(answer *http.Response, body []byte) error {
+func (c *Client) failure(r *request, answer *http.Response, body []byte) error {
 	err := s2.DecodeError(answer.StatusCode, body)
-	if e, ok := errors.AsType[*s2.Error](err); (ok && e.Code == "") || answer.StatusCode < http.StatusBadRequest {
+	if e, ok := errors.AsType[*s2.Error](err); (ok && isForeign(e.Code, answer)) || answer.StatusCode < http.StatusBadRequest {
 		return c.notAStar(answer, body)
 	}
-	c.route.confirm(answer)
+	c.route.confirm(r.server, answer)
 	return err
+}
+
+// isForeign reports whether an error's code is no star's. An unknown one is a gateway's if a proxy has named itself,
+// and otherwise that of a later release.
+func isForeign(code s2.Code, answer *http.Response) bool {
+	status, _ := s2.EncodeError(s2.Errorf(code, ""))
+	return code == "" || (status == 0 && namesProxy(answer))
 }
 
 // notAStar is an *s2.Error without a code. At an address where a star has answered it is an outage, whatever its
@@ -73,7 +80,7 @@ func (c *Client) notAStar(answer *http.Response, body []byte) error {
 		return err
 	}
 	mayBeStarting := c.waiting != nil && err.Status == http.StatusNotFound
-	if c.route.isConfirmed() || mayBeStarting {
+	if c.route.isConfirmed(answer) || mayBeStarting {
 		return outage{err}
 	}
 	return err
@@ -86,21 +93,25 @@ func (o outage) Unwrap() error { return o.error }
 
 // follow returns the CheckRedirect of a request. An error page can redirect too, after a star has done the request. So
 // a change that meets more redirects than its route is known to have goes on only if it cannot take effect twice, and a
-// refusal then decides nothing.
+// refusal then decides nothing. The usual number may stem from an outage too, so no refusal of a conditional append
+// decides anything after a redirect.
 func (c *Client) follow(r *request) func(*http.Request, []*http.Request) error {
 	return func(next *http.Request, earlier []*http.Request) error {
-		usual := c.route.redirects.Load()
+		usual := c.route.redirects[r.server].Load()
 		mayBeDone := r.method != http.MethodGet && usual != nil && len(earlier) > *usual
 		if mayBeDone && !r.repeatable && !r.conditional {
 			return http.ErrUseLastResponse
 		}
-		r.resent = mayBeDone
+		r.resent, r.asUsual = mayBeDone || r.conditional, !mayBeDone
 		return foreign.KeepRequest(next, earlier)
 	}
 }
 
 // afterRedirect is the error of a request that an earlier star may have done.
-type afterRedirect struct{ error }
+type afterRedirect struct {
+	error
+	asUsual bool // nothing suggests that an answer was lost
+}
 
 func (a afterRedirect) Unwrap() error { return a.error }
 
@@ -109,7 +120,9 @@ func isUndecided(err error) bool { return s2.Undecided(err) || errors.As(err, ne
 
 // route is what a client has learned about the way to its stars.
 type route struct {
-	redirects atomic.Pointer[int] // the fewest after which a star has answered; nil: none has
+	// redirects has, for each address, the fewest after which a star has answered; nil: none has. The number never
+	// rises, because an error page redirects reads too.
+	redirects []atomic.Pointer[int]
 	// halfDuplex says that an answer has passed a proxy that may hold back a request's body, or stop passing it on
 	// once the response has begun. nginx's proxy_pass does one or the other.
 	halfDuplex atomic.Bool
@@ -123,12 +136,16 @@ type route struct {
 // After maxStalls, a client opens no session for sessionPause. One stall proves no proxy: a failover causes it too.
 const maxStalls, sessionPause = 3, 10 * time.Minute
 
-// learn notes what an answer shows. A star sets no Server, and its own Via only protects older clients.
-func (r *route) learn(answer *http.Response) {
+// namesProxy reports whether a proxy has added its name. A star sets no Server, and its own Via only protects older clients.
+func namesProxy(answer *http.Response) bool {
 	hops := strings.Join(answer.Header.Values("Via"), ", ")
-	named := answer.Header.Get("Server") != "" || (hops != "" && hops != via.Value)
+	return answer.Header.Get("Server") != "" || (hops != "" && hops != via.Value)
+}
+
+// learn notes what an answer shows.
+func (r *route) learn(answer *http.Response) {
 	declared := answer.Header.Get("Nova-Full-Duplex") == "true"
-	if (named && !declared) || countRedirects(answer) > 0 { // A session cannot follow a redirect.
+	if (namesProxy(answer) && !declared) || countRedirects(answer) > 0 { // A session cannot follow a redirect.
 		r.halfDuplex.Store(true)
 	}
 	r.fullDuplex.Store(declared)
@@ -136,18 +153,24 @@ func (r *route) learn(answer *http.Response) {
 }
 
 // confirm notes that an answer is a star's.
-func (r *route) confirm(answer *http.Response) {
+func (r *route) confirm(server int64, answer *http.Response) {
+	fewest := &r.redirects[server]
 	for n := countRedirects(answer); ; {
-		if old := r.redirects.Load(); (old != nil && *old <= n) || r.redirects.CompareAndSwap(old, new(n)) {
+		if old := fewest.Load(); (old != nil && *old <= n) || fewest.CompareAndSwap(old, new(n)) {
 			return
 		}
 	}
 }
 
-// isConfirmed reports whether a star itself has answered at one of the addresses.
-func (r *route) isConfirmed() bool {
-	n := r.redirects.Load()
-	return n != nil && *n == 0
+// isConfirmed reports whether a star has answered at one of the addresses, so that a proxy's answer is an exception. A
+// redirect is none where stars have only answered after one.
+func (r *route) isConfirmed(answer *http.Response) bool {
+	for i := range r.redirects {
+		if n := r.redirects[i].Load(); n != nil && (*n == 0 || answer.StatusCode/100 != 3) {
+			return true
+		}
+	}
+	return false
 }
 
 func countRedirects(answer *http.Response) (n int) {

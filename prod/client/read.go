@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -141,9 +142,12 @@ type reader struct {
 
 func (r *reader) follows() bool { return *r.ask.Wait > 0 }
 
+func (r *reader) isEndless() bool { return r.follows() && r.ask.Until == nil }
+
 // sessionEnd is what a session has brought before its orderly end.
 type sessionEnd struct {
-	complete     bool // nothing, or the tail of a read that does not follow
+	hasFrames    bool
+	complete     bool // the tail of a read that does not follow
 	gave         bool // new records
 	onlyCompared bool // only the last record again
 }
@@ -151,8 +155,35 @@ type sessionEnd struct {
 // mayBeCutOff reports whether the orderly end of a session may be a proxy's doing. One that speaks HTTP/1.0 to a star
 // takes its death for the end of the response, and need not name itself.
 func (r *reader) mayBeCutOff(complete bool) bool {
-	endless := r.follows() && r.ask.Until == nil
-	return endless || !complete
+	return r.isEndless() || !complete
+}
+
+// errCutOff is the error of a session that has ended in order, but too early.
+var errCutOff = errors.New("the proxy has ended the session")
+
+// confirmEnd returns nil if a session without frames was complete. It asks for a single batch in JSON, which is invalid
+// if it is cut off.
+func (r *reader) confirmEnd(ctx context.Context) error {
+	ask := r.ask
+	ask.Count, ask.Wait = new(uint64(1)), new(time.Duration(0))
+	_, body, err := r.s.c.attempt(ctx, &request{
+		method: "GET", path: r.s.path() + "/records", query: ask.Query(), basin: r.s.basin,
+		fields: []string{"If-Match", cmp.Or(r.id, "*")}, want: success{field: "records"},
+	})
+	var batch struct {
+		Records []json.RawMessage `json:"records"`
+		Tail    *s2.Position      `json:"tail"`
+	}
+	if out, ok := errors.AsType[*s2.OutOfRange](err); ok && r.follows() {
+		batch.Tail, err = &out.Tail, nil
+	} else if err == nil {
+		err = json.Unmarshal(body, &batch)
+	}
+	moreMayCome := r.follows() && batch.Tail != nil && batch.Tail.Timestamp < *r.ask.Until
+	if len(batch.Records) > 0 || moreMayCome {
+		return errCutOff
+	}
+	return err
 }
 
 // resume says how to go on after an orderly end. If the read is complete after all, the next session is empty.
@@ -160,6 +191,8 @@ func (r *reader) resume(ctx context.Context, end sessionEnd) error {
 	switch {
 	case r.ask.Count != nil && *r.ask.Count == 0:
 		return nil
+	case !end.hasFrames && !r.isEndless():
+		return r.confirmEnd(ctx)
 	case r.mayBeCutOff(end.complete):
 	case r.skipped:
 		return errAskAgain
@@ -177,7 +210,7 @@ func (r *reader) resume(ctx context.Context, end sessionEnd) error {
 	if end.gave || end.onlyCompared || r.cuts == 1 {
 		return errAskAgain
 	}
-	return errors.New("the proxy has ended the session")
+	return errCutOff
 }
 
 // session reads until the star ends the session.
@@ -215,7 +248,7 @@ func (r *reader) session(ctx context.Context) error {
 		r.generation = cmp.Or(generation, r.generation)
 	}
 	r.id, r.skipped = answer.Header.Get("Nova-Stream-Id"), false
-	for end := (sessionEnd{complete: true}); ; compares = false {
+	for end := (sessionEnd{}); ; compares = false {
 		mute.Reset(silence)
 		f, err := s2.ReadFrame(answer.Body, nil)
 		mute.Stop()
@@ -237,7 +270,7 @@ func (r *reader) session(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		end = sessionEnd{complete: b.Tail != nil && !r.follows(), gave: end.gave || len(b.Records) > 0, onlyCompared: hadRecords && len(b.Records) == 0}
+		end = sessionEnd{hasFrames: true, complete: b.Tail != nil && !r.follows(), gave: end.gave || len(b.Records) > 0, onlyCompared: hadRecords && len(b.Records) == 0}
 		if end.onlyCompared { // That is no progress, and must not renew the patience.
 			continue
 		}

@@ -53,13 +53,17 @@ func (s *proxySeed) drawAnswer() *ownAnswer {
 	for a.status == 0 || slices.Contains(provesNoEffect, a.status) {
 		a.status = 200 + s.Below("any status", 400)
 	}
+	if s.proxy.namesItself && a.body == errorPage && a.status >= 400 {
+		a.body = gatewayJSON
+	}
 	if a.status/100 == 3 {
 		a.redirect = steptest.Pick(s.Case, "redirect", toSameRequest, toAPage, toNowhere)
 	}
 	return a
 }
 
-// replaceAck lets the proxy answer an append that a star has stored, first of the pipe and then of a single call.
+// replaceAck lets the proxy answer an append that a star has stored, first of the pipe and then of a single call. It
+// then cuts off a read of that record.
 func (s *proxySeed) replaceAck() {
 	s.pipe.mayLoseAnswer = true
 	s.append() // The client learns its route.
@@ -74,6 +78,16 @@ func (s *proxySeed) replaceAck() {
 	tail, failure := stream.Tail(s.ctx)
 	if s.must(failure); tail.SeqNum != 1 || !errors.Is(err, client.ErrUndecided) {
 		s.Fatalf("only a star's answer may decide an append: %d records are stored, and the error is %v", tail.SeqNum, err)
+	}
+
+	s.proxy.cutsRead.Store(new(fmt.Sprint("single", s.streams)))
+	read := 0
+	for _, err := range stream.Read(s.ctx) {
+		s.must(err)
+		read++
+	}
+	if read != 1 {
+		s.Fatalf("a session that is cut off after its header must not end a read: it gives %d records", read)
 	}
 }
 
@@ -93,7 +107,7 @@ func redirectToCleanPath(w http.ResponseWriter, r *http.Request) bool {
 func (s *proxySeed) cleanPaths() {
 	s.proxy.cleansPaths.Store(true)
 	defer s.proxy.cleansPaths.Store(false)
-	stream, began := s.pipe.through.Stream(basin, steptest.Pick(s.Case, "name", "/s", "s/", "x/../s")), time.Now()
+	stream, began := s.pipe.through.Stream(basin, steptest.Pick(s.Case, "name", "/s", "s/", "x/../s", "../s")), time.Now()
 	var err error
 	s.OneOf("call", map[string]func(){
 		"append": func() { _, err = stream.Append(s.ctx, client.Batch{Records: []client.Record{client.Text("x")}}) },

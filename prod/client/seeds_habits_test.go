@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"nova/internal/testkit/memstores"
+	"nova/prod/s2"
 )
 
 type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
@@ -55,6 +56,7 @@ type proxy struct {
 
 	own         atomic.Pointer[ownAnswer] // unless nil, it answers every new request
 	nextAck     atomic.Pointer[ownAnswer] // unless nil, it replaces the next answer to an append outside a session
+	cutsRead    atomic.Pointer[string]    // unless nil, the next session that reads this stream ends after its header
 	cleansPaths atomic.Bool
 
 	sessions, singles atomic.Int64 // appends
@@ -131,6 +133,11 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *proxy) answersItself(w http.ResponseWriter, r *http.Request) bool {
+	if name := p.cutsRead.Load(); name != nil && r.Method == http.MethodGet && r.URL.Path == "/v1/streams/"+*name+"/records" {
+		p.cutsRead.Store(nil)
+		w.Header().Set("Content-Type", s2.Session.ContentType())
+		return true
+	}
 	answer := p.own.Load()
 	if isSingleAppend := r.ContentLength > 0 && strings.HasSuffix(r.URL.Path, "/records"); answer == nil && isSingleAppend {
 		if answer = p.nextAck.Swap(nil); answer != nil {

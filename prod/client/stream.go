@@ -188,13 +188,13 @@ func (s *Stream) Append(ctx context.Context, b Batch) (s2.AppendAck, error) {
 		switch {
 		case err == nil:
 			return ack, nil
-		case a.count > 0 && errors.As(err, &moved) && moved.Next > *b.Match:
+		case (a.count > 0 || isUndecided(err)) && errors.As(err, &moved) && moved.Next > *b.Match:
 			// An earlier attempt may have moved the stream. If the same records stand there, they
 			// may be this client's, or those of another who wanted the same.
 			if _, _, same, bad := s.stands(ctx, in); same || bad != nil {
 				return ack, fmt.Errorf("%w: %w", ErrUndecided, err)
 			}
-			return ack, err
+			return ack, moved
 		case errors.Is(err, ErrUndecided):
 		case a.count > 0: // This attempt was refused, and an earlier one may be in.
 			return ack, fmt.Errorf("%w: %w", ErrUndecided, err)

@@ -304,6 +304,9 @@ func retimed(records []Record, first, last uint64) (n uint64) {
 func (w *Writer) settle(err error) (_ error, hopeless bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// After a usual redirect, and no lost answer, equal records are more likely another's than the Writer's own.
+	redirected, _ := errors.AsType[afterRedirect](err)
+	mayBeAnothers := w.shared || (redirected.asUsual && !w.queue[0].risk)
 	if err != nil && isUndecided(err) {
 		for _, p := range w.queue[:w.sent] {
 			p.risk = true
@@ -315,7 +318,7 @@ func (w *Writer) settle(err error) (_ error, hopeless bool) {
 	}
 	if w.queue[0].risk {
 		w.mu.Unlock()
-		in, bad := w.recover()
+		in, bad := w.recover(mayBeAnothers)
 		w.mu.Lock()
 		if bad != nil || in {
 			return bad, errors.Is(bad, ErrUndecided)
@@ -339,7 +342,7 @@ func (w *Writer) settle(err error) (_ error, hopeless bool) {
 
 // recover finds out which batches are in of those whose answers were lost. Each could only get
 // the sequence number that it expected.
-func (w *Writer) recover() (some bool, err error) {
+func (w *Writer) recover(mayBeAnothers bool) (some bool, err error) {
 	for ; ; some = true {
 		w.mu.Lock()
 		if len(w.queue) == 0 || !w.queue[0].risk {
@@ -353,7 +356,7 @@ func (w *Writer) recover() (some bool, err error) {
 		if err != nil || !same {
 			return some, err
 		}
-		if w.shared {
+		if mayBeAnothers {
 			return some, errMayBeAnothers
 		}
 		w.acked(first, end)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 
@@ -30,7 +31,8 @@ func Rewrites(answer *http.Response) bool {
 	if err != nil || answer.StatusCode/100 != 3 || answer.Request == nil {
 		return false
 	}
-	return apiPath(target) != nil && !asksTheSame(answer.Request.URL, target)
+	cleansPath := path.Clean(target.Path) == path.Clean(answer.Request.URL.Path) // Dot segments can lead out of the API.
+	return (apiPath(target) != nil || cleansPath) && !asksTheSame(answer.Request.URL, target)
 }
 
 func asksTheSame(a, b *url.URL) bool {
