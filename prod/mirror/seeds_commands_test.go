@@ -53,6 +53,7 @@ type commandSeed struct {
 	*seed
 	isBucket     map[string]bool
 	noOverwrites bool
+	deniesNotes  bool // for good, which excuses no failure
 	opened       []*s3store.Store
 }
 
@@ -100,7 +101,7 @@ func (c *command) call(ctx context.Context, name string, effect func() core.Repl
 		left = c.left.Add(-1)
 	}
 	switch {
-	case left <= 0 && c.event == "refusals":
+	case left <= 0 && c.event == "refusals", c.deniesNotes && strings.Contains(name, " open "+folder+mirror.DonePrefix):
 		return reply, memstores.ErrForbidden
 	case left <= 0 && c.event == "an outage":
 		return reply, steptest.ErrFault

@@ -51,6 +51,7 @@ type moveSeed struct {
 	*commandSeed
 	stars     [2]starState // "": it has never run
 	epochs    [2]uint64
+	restores  uint32 // that have filled the metastore
 	term      int64
 	isWhole   bool // the last run has finished, and nothing was damaged since
 	isCurrent bool // and no star has run since it began
@@ -65,7 +66,8 @@ func putTerm(in *memstores.Directory, term int64, nonce string) {
 
 func (s *moveSeed) takeTerm(in *memstores.Directory) {
 	s.term++
-	putTerm(in, s.term, "own")
+	key := keys.TermObject(1+s.restores, s.term)
+	in.Objects[folder+key] = format.Seal(key, "own")
 }
 
 func (s *moveSeed) start(star int) {
@@ -149,7 +151,7 @@ func (s *moveSeed) startsOn(d *memstores.Directory, may, must, isCopy bool) bool
 			c.left.Store(0)
 			return mirror.Progress{}, steptest.ErrFault
 		}
-		return mirror.Progress{Generation: 1, Term: s.term, Nonce: "own", Logged: int64(1000 * s.server.end.logs)}, nil
+		return mirror.Progress{Generation: 1 + s.restores, Term: s.term, Nonce: "own", Logged: int64(1000 * s.server.end.logs)}, nil
 	}, quiet)
 	s.closeStores()
 	switch isRefused := errors.Is(err, ErrIncomplete); {
@@ -177,14 +179,19 @@ func (s *moveSeed) checkStart() {
 	}
 }
 
-// useCopy lets the cluster, a clone of its metastore or nobody run on the copy. Only the cluster's own bucket stays fit.
+// useCopy lets the cluster, its restore, a clone of its metastore or nobody run on the copy. Only the cluster's own
+// bucket stays fit. The terms are those of earlier releases, which name no site.
 func (s *moveSeed) useCopy() {
-	user, isMarked := steptest.Pick(s.Case, "user", "the cluster", "a rehearsal", "nobody"), steptest.Pick(s.Case, "marks it", true, false)
-	home, other := s.source, s.target
+	user, isMarked := steptest.Pick(s.Case, "user", "the cluster", "a restore", "a rehearsal", "nobody"), steptest.Pick(s.Case, "marks it", true, false)
+	home, other, receipt := s.source, s.target, mirror.Moved
+	s.deniesNotes = steptest.Pick(s.Case, "the notes are denied", false, true)
 	s.startsOn(home, true, true, false)
 	switch user {
 	case "the cluster":
 		home, other = other, home
+	case "a restore":
+		home, other, receipt, s.restores, s.term = other, home, mirror.Restored, 1, 0
+		home.Objects[folder+keys.GenerationObject(2)] = "an attempt"
 	case "a rehearsal":
 		putTerm(s.target, s.term+1, "of the clone")
 	default:
@@ -195,7 +202,7 @@ func (s *moveSeed) useCopy() {
 		s.takeTerm(home)
 	}
 	if isMarked && user != "nobody" {
-		if err := MarkTaken(s.Context(), s.calm().open(s.target), mirror.Moved); err != nil {
+		if err := MarkTaken(s.Context(), s.calm().open(s.target), receipt); err != nil {
 			s.Fatal(err)
 		}
 		s.closeStores()
