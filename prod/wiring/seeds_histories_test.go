@@ -243,6 +243,9 @@ func (h *history) mustServe(m *modelMetastore, b *modelBucket, server Server) {
 
 func (h *history) mustRefuse(m *modelMetastore, b *modelBucket, server Server) {
 	h.note("a wrong start")
+	if steptest.Pick(h.Case, "the metastore has moved", false, true) { // Its server asks who runs before it opens the bucket.
+		m.place = "moved"
+	}
 	m.endLeases()
 	before := m.rows()
 	writes, err := h.supervise(m, b, server)
