@@ -75,6 +75,9 @@ func IsStopped(ctx context.Context, c Config, store core.Store, cluster format.M
 	c = Config{S3: c.S3, Meta: c.Meta, Log: c.Log, Dials: agreedDials(cluster.Agreement, DefaultDials())}
 	c.Buckets[core.Standard] = []string{string(store)}
 	running, err := FindRunning(ctx, c, cluster)
+	if err != nil && ctx.Err() == nil { // One failed request must not keep the cluster from moving to the copy.
+		running, err = FindRunning(ctx, c, cluster)
+	}
 	return err == nil && len(running) == 0
 }
 
