@@ -2,6 +2,7 @@ package mutants
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,7 +12,9 @@ import (
 
 // tell prints a killed mutant's change, shrinks its failure into a file, and prints the story of that.
 func (b *Builds) tell(ctx context.Context, out io.Writer, r *Result, file string) error {
-	fmt.Fprintf(out, "\n%s\nShrinking the failure of seed %d.\n\n", r.Bug.describe(), r.Seed)
+	if _, err := fmt.Fprintf(out, "\n%s\nShrinking the failure of seed %d.\n\n", r.Bug.describe(), r.Seed); err != nil {
+		return err
+	}
 	a, _, err := b.Wake(ctx, 0)
 	if err != nil {
 		return err
@@ -35,7 +38,7 @@ func (b *Builds) tell(ctx context.Context, out io.Writer, r *Result, file string
 	said, err = shrink.Output()
 	_, story, found := strings.Cut(string(said), file+"\n\n") // Its progress comes first.
 	if err != nil || !found {
-		return fmt.Errorf("the failure of seed %d cannot be shrunk (%v): %s", r.Seed, err, lastLines(string(said)+stderr.String(), 12))
+		return errors.Join(fmt.Errorf("the failure of seed %d cannot be shrunk: %s", r.Seed, lastLines(string(said)+stderr.String(), 12)), err)
 	}
 	_, err = io.WriteString(out, story)
 	return err

@@ -235,7 +235,7 @@ func (r *reader) session(ctx context.Context) error {
 	}
 	answer, err := r.s.c.send(ctx, r.sent)
 	if err == nil {
-		defer answer.Body.Close()
+		defer func() { _ = answer.Body.Close() }() // It is only read.
 	}
 	switch {
 	case !compares && r.isRestored(generation):

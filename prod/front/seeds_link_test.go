@@ -70,7 +70,7 @@ func (s *seed) RoundTrip(r *http.Request) (answer *http.Response, err error) {
 		}
 	}
 	if f.afterwards {
-		_ = answer.Body.Close() // The proxy has no use for it.
+		_ = answer.Body.Close()                           // The proxy has no use for it.
 		if f.keepsHeader && r.Method != http.MethodHead { // Nothing else shows whose answer that is.
 			header = answer.Header
 			header.Del("Content-Length")

@@ -29,13 +29,13 @@ var errInputStopped = errors.New("a signal has ended the input")
 // inputSource is the standard input of an append. A signal usually stops the program before a pipe too, and a
 // closed pipe would kill that program at its next write. So a pipe is read on for a grace period.
 type inputSource struct {
-	from     io.Reader
-	media    s2.Media
-	isPipe   bool
-	signal   context.Context
-	reading  context.Context // ends with the grace period; for a terminal or file, with the signal
-	midLine  atomic.Bool     // the bytes so far end within a line that is no record yet
-	atEnd    atomic.Bool     // from has returned io.EOF
+	from    io.Reader
+	media   s2.Media
+	isPipe  bool
+	signal  context.Context
+	reading context.Context // ends with the grace period; for a terminal or file, with the signal
+	midLine atomic.Bool     // the bytes so far end within a line that is no record yet
+	atEnd   atomic.Bool     // from has returned io.EOF
 
 	lastRead   chan time.Time // holds when the last read has ended; whoever takes that may read
 	discarding sync.Once

@@ -161,7 +161,8 @@ func Run(ctx context.Context, cfg Config) (report *Report, err error) {
 		return nil, err
 	}
 	defer d.cluster.Close()
-	if d.cluster.Journal, err = journal.Open(journal.Config{Dir: filepath.Join(stack.Dir, JournalDir), MaxBytes: JournalCap, Log: cfg.Log}); err != nil {
+	d.cluster.Journal, err = journal.Open(journal.Config{Dir: filepath.Join(stack.Dir, JournalDir), MaxBytes: JournalCap, Log: cfg.Log})
+	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, d.cluster.Journal.Close()) }()
