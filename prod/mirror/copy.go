@@ -117,7 +117,8 @@ func (c *copier) recorded(ctx context.Context, from Source, work func(format.Mem
 	}
 	c.wasCopy, c.Unconfirmed = mirror.Has(source.Listed, mirror.TakenKey), !from.IsOwn && !source.IsConfirmed()
 	var m format.Membership
-	if c.history, err = c.from.history(ctx, source.Listed); err == nil {
+	c.history, err = c.from.history(ctx, source.Listed)
+	if err == nil {
 		m, err = c.membership(ctx)
 	}
 	if err == nil {

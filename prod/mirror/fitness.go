@@ -67,14 +67,16 @@ func (s store) examine(ctx context.Context, r Request) (facts mirror.Start, err 
 		return facts, err
 	}
 	if r.Use == mirror.ToStart {
-		if facts.Bare, err = s.isBare(ctx); err != nil {
+		facts.Bare, err = s.isBare(ctx)
+		if err != nil {
 			return facts, err
 		}
 	}
 	if len(t.signs) == 0 && !facts.Bare && r.Receipt == "" && r.Use != mirror.ToCopy {
 		return facts, nil
 	}
-	if facts.Progress, err = readProgress(ctx, r.Progress); err != nil {
+	facts.Progress, err = readProgress(ctx, r.Progress)
+	if err != nil {
 		return facts, err
 	}
 	if t.number > 0 && !facts.Damaged {

@@ -126,7 +126,8 @@ func (p *process) send(ctx context.Context, name string, request func() (core.Re
 	var fault string
 	p.Locked(func() {
 		if p.fault != "" && strings.Contains(name, p.of) {
-			if p.skip--; p.skip < 0 {
+			p.skip--
+			if p.skip < 0 {
 				fault, p.fault, p.wasHit = p.fault, "", true
 			}
 		}

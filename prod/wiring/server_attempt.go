@@ -166,7 +166,8 @@ func (a *attempt) examine(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if a.facts.Place, err = a.place(ctx); err != nil {
+	a.facts.Place, err = a.place(ctx)
+	if err != nil {
 		return err
 	}
 	if a.mayBeCopy() || (a.facts.Metastore == start.Current && a.Receipt != "") { // A question precedes the check of Init.
