@@ -11,7 +11,7 @@ import (
 var (
 	usedBytes   = prometheus.NewDesc("nova_etcd_used_bytes", "Bytes of the metastore that hold rows and history", nil, nil)
 	quotaBytes  = prometheus.NewDesc("nova_etcd_quota_bytes", "Bytes at which the metastore is full", nil, nil)
-	heapUsed    = prometheus.NewDesc("nova_heap_used_ratio", "Live heap of a server with etcd inside, as a share of its limit; 0 in other processes", nil, nil)
+	heapUsed    = prometheus.NewDesc("nova_heap_used_ratio", "Live heap of a server with the metastore inside, as a share of its limit; 0 in other processes", nil, nil)
 	fullIn      = prometheus.NewDesc("nova_etcd_full_in_seconds", "When the metastore is so full that appends are refused, at the growth of the last ten minutes; +Inf without growth", nil, nil)
 	uncompacted = prometheus.NewDesc("nova_etcd_uncompacted_seconds", "For how long this process has seen no compaction of the metastore", nil, nil)
 	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
