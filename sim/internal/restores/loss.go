@@ -112,6 +112,7 @@ func (c *Cluster) tryLoss(manifest *world.Change, lost *world.Object, repeat boo
 		bucket.Down = false
 		bucket.Remove(lost.Key)
 	}
+	c.announceStars(w, lost)
 	left := c.evidenceIn(w.Clone(), lost)
 	if left.isAbsorbed() {
 		return
@@ -128,6 +129,21 @@ func (c *Cluster) tryLoss(manifest *world.Change, lost *world.Object, repeat boo
 		r := &lossyRestore{cluster: c, name: fmt.Sprint("lossy-restore-", c.trials.lossy), lost: lost.Key,
 			world: left.buckets, order: order, want: describeStreams(w)}
 		c.CallAfter(0, func() { c.StartProcess(r) })
+	}
+}
+
+// announceStars adds a read lease for each star whose chain a lost log object has begun, if other stars have one.
+// Production writes it as the chain begins, and a restore finds a new star by it. Simulated stars get
+// theirs only as the metastore is lost.
+func (c *Cluster) announceStars(w *world.World, lost *world.Object) {
+	if listAll(w, keys.ReadLeasesPrefix) == nil {
+		return
+	}
+	for _, change := range changesIn(lost) {
+		if star, epoch, part, err := keys.ParseChain(change.Key); err == nil && part == keys.PartConst {
+			const noGeneration = 0 // So the lease shortens no wait.
+			w.PutObject(c.Stores.Home(core.Standard), keys.ReadLease(star, noGeneration, epoch, 1), world.Literal(""), 0)
+		}
 	}
 }
 
