@@ -74,5 +74,6 @@ func (j *Judge) judgeIntentDate(sent core.Ms, due *keys.Due, w *RowWrite, writes
 	case object.HasInc:
 		wait = j.dials.ReadGrace
 	}
-	j.judgeLatest(w.Is.Key, sent, due.At+j.dials.OrphanGrace, sent+wait)
+	earliest := j.dials.OrphanGrace // No key has a time before zero.
+	j.judgeLatest(w.Is.Key, sent, due.At+j.dials.OrphanGrace, max(sent+wait, earliest))
 }
