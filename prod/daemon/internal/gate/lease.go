@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/keys"
+	"nova/internal/wait"
 )
 
 // keptLeases is how many objects of read leases stay for each name of a star. A restore that misses one
@@ -73,24 +74,33 @@ func (g *Gate) renewLease(at backup.Instant, everywhere bool) bool {
 }
 
 // AnnounceLease tells later restores the lease under which a star serves its new chain. The name of a
-// replaceable star says that already, but a restore also learns from these objects which stars there are.
+// replaceable star says that already, but a restore also learns from these objects which stars there are. So a
+// failed write is repeated for as long as the chain is the star's newest.
 func (g *Gate) AnnounceLease(star string, epoch uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if epoch == 0 || g.flushes.closed || !g.cluster.logs {
 		return
 	}
-	if !backup.IsReplaceable(star) {
-		g.chains[star] = [2]uint64{epoch, g.chains[star][0]}
-	}
+	g.chains[star] = [2]uint64{epoch, g.chains[star][0]}
 	span, store := g.lease.Span, g.Env.Stores.Home(core.Standard)
 	g.running.Go(func() {
-		g.writeLease(star, epoch, span)
+		for g.writeLease(star, epoch, span) == core.Unknown {
+			if wait.Sleep(g.life, duration(g.Env.Dials.PollEvery)) != nil || !g.servesChain(star, epoch) {
+				return
+			}
+		}
 		page := g.checker.Do(g.life, core.List(store, keys.ReadLeasesOf(star), "", 8*keptLeases))
 		for _, item := range page.Items[:max(len(page.Items)-keptLeases, 0)] {
 			g.checker.Do(g.life, core.Delete(core.Obj{Store: store, Key: item.Key}))
 		}
 	})
+}
+
+func (g *Gate) servesChain(star string, epoch uint64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.state != refused && g.chains[star][0] == epoch
 }
 
 // endLease tells restores that the stars of this process answer nothing any more. The chain before a
@@ -105,7 +115,7 @@ func (g *Gate) endLease() {
 	var all sync.WaitGroup
 	for star, epochs := range chains {
 		for _, epoch := range epochs {
-			if epoch != 0 {
+			if epoch != 0 && !backup.IsReplaceable(star) {
 				all.Go(func() { g.writeLease(star, epoch, 0) })
 			}
 		}
@@ -113,7 +123,7 @@ func (g *Gate) endLease() {
 	all.Wait()
 }
 
-func (g *Gate) writeLease(star string, epoch uint64, span core.Ms) {
+func (g *Gate) writeLease(star string, epoch uint64, span core.Ms) core.Outcome {
 	lease := core.Obj{Store: g.Env.Stores.Home(core.Standard), Key: keys.ReadLease(star, g.Env.Generation, epoch, span)}
-	g.checker.Ensure(g.life, core.Create(lease, core.LiteralBody("read lease"), g.Env.Dials.NotAfter(g.Now())))
+	return g.checker.Ensure(g.life, core.Create(lease, core.LiteralBody("read lease"), g.Env.Dials.NotAfter(g.Now()))).Outcome
 }

@@ -102,6 +102,25 @@ func TestLeasesAreAnnouncedPrunedAndGivenUp(t *testing.T) {
 	})
 }
 
+func TestTheNewestLeaseIsAnnouncedAfterAnOutage(t *testing.T) {
+	withGate(t, format.Newest(), nil, func(r *rig) {
+		refuseWrites := func(refuse bool) {
+			for _, b := range r.buckets {
+				b.refusesWrites.Store(refuse)
+			}
+		}
+		refuseWrites(true)
+		r.AnnounceLease("s", 1)
+		r.AnnounceLease("s", 2)
+		time.Sleep(10 * time.Minute)
+		refuseWrites(false)
+		time.Sleep(time.Minute)
+		if want := []string{keys.ReadLease("s", 1, 2, 80_000)}; !slices.Equal(r.leases(), want) {
+			r.Errorf("the leases are %q, want %q", r.leases(), want)
+		}
+	})
+}
+
 func (r *rig) delayListings(by time.Duration) {
 	for _, b := range r.buckets {
 		b.listDelay.Store(int64(by))
