@@ -5,11 +5,18 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 )
 
 // garbagePerScanned is how many bytes of garbage may gather for each byte that a collection scans. It
 // is more than Go's default, because each collection scans the stacks of all connections.
 const garbagePerScanned = 3
+
+// heapLimit is the collector's usual soft limit, and the most to which the pacer may raise it, in bytes.
+type heapLimit struct{ usual, most int64 }
+
+// ownLimit is nil if GOMEMLIMIT has set the limit.
+var ownLimit atomic.Pointer[heapLimit]
 
 // pacing starts one pacer, however many servers the process runs.
 var pacing sync.Once
@@ -20,9 +27,13 @@ func paceCollector(leastGarbage uint64) {
 	pacing.Do(func() {
 		percent := 0
 		afterEachCollection(func() bool {
-			if p := measureHeap().gcPercent(leastGarbage); p != percent { // A change stops all goroutines.
+			h := measureHeap()
+			if p := h.gcPercent(leastGarbage); p != percent { // A change stops all goroutines.
 				percent = p
 				debug.SetGCPercent(p)
+			}
+			if own := ownLimit.Load(); own != nil && h.nextLimit(*own) != int64(h.limit) {
+				debug.SetMemoryLimit(h.nextLimit(*own))
 			}
 			return true
 		})
@@ -36,13 +47,19 @@ func afterEachCollection(f func() bool) {
 	}
 }
 
-// heapSize is what the last collection found, in bytes. Both include stacks and globals.
-type heapSize struct{ live, scanned uint64 }
+// heapSize is the state of the collector, in bytes.
+type heapSize struct {
+	live, scanned uint64 // what the last collection found, with stacks and globals
+	goal          uint64 // the heap at the end of the next collection
+	limit         uint64 // the soft limit, which also covers whole stacks and partly empty spans
+}
 
 func measureHeap() heapSize {
-	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"}, {Name: "/gc/scan/total:bytes"}}
+	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
+		{Name: "/gc/scan/total:bytes"}, {Name: "/gc/heap/goal:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	metrics.Read(s)
-	return heapSize{live: s[0].Value.Uint64() + s[1].Value.Uint64() + s[2].Value.Uint64(), scanned: s[3].Value.Uint64()}
+	value := func(i int) uint64 { return s[i].Value.Uint64() }
+	return heapSize{live: value(0) + value(1) + value(2), scanned: value(3), goal: value(4), limit: value(5)}
 }
 
 // gcPercent returns the GOGC for a heap. A small heap gets less than leastGarbage, so that it stays small.
@@ -51,9 +68,18 @@ func (h heapSize) gcPercent(leastGarbage uint64) int {
 	return int(min(100*garbage/max(h.live, 1), 100*garbagePerScanned))
 }
 
-// heapPercent returns core.Space.Heap as the last collection found it.
+// nextLimit returns a soft limit that leaves room for as much garbage as a collection scans. With little room,
+// one collection follows another, and starves the rewrites that would shrink the heap.
+func (h heapSize) nextLimit(l heapLimit) int64 {
+	lacking := int64(h.live+h.scanned) - int64(h.goal)
+	return min(max(min(int64(h.limit), l.most)+lacking, l.usual), l.most)
+}
+
+// heapPercent returns core.Space.Heap as the last collection found it. A raised limit does not lower it.
 func heapPercent() int64 {
-	limit := []metrics.Sample{{Name: "/gc/gomemlimit:bytes"}}
-	metrics.Read(limit)
-	return int64(100 * measureHeap().live / max(limit[0].Value.Uint64(), 1))
+	h := measureHeap()
+	if own := ownLimit.Load(); own != nil {
+		h.limit = uint64(own.usual)
+	}
+	return int64(100 * h.live / max(h.limit, 1))
 }

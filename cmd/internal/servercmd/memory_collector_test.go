@@ -13,13 +13,36 @@ func TestGarbageFollowsWhatIsScanned(t *testing.T) {
 		want int
 	}{
 		{"before the first collection", heapSize{}, 300},
-		{"an idle server", heapSize{20 * mib, 10 * mib}, 300},
-		{"bulk records", heapSize{256 * mib, 10 * mib}, 50},
-		{"records beside many streams", heapSize{300 * mib, 100 * mib}, 100},
-		{"only streams and connections", heapSize{200 * mib, 210 * mib}, 300},
+		{"an idle server", heapSize{live: 20 * mib, scanned: 10 * mib}, 300},
+		{"bulk records", heapSize{live: 256 * mib, scanned: 10 * mib}, 50},
+		{"records beside many streams", heapSize{live: 300 * mib, scanned: 100 * mib}, 100},
+		{"only streams and connections", heapSize{live: 200 * mib, scanned: 210 * mib}, 300},
 	} {
 		if got := c.heap.gcPercent(128 * mib); got != c.want {
 			t.Errorf("%s: GOGC is %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestTheLimitRisesOnlyWhileTheCollectorLacksRoom(t *testing.T) {
+	const mib = 1 << 20
+	limit := heapLimit{usual: 704 * mib, most: 896 * mib}
+	for _, c := range []struct {
+		name                             string
+		live, scanned, goal, limit, want uint64
+	}{
+		{"an idle server", 20, 9, 47, 704, 704},
+		{"bulk records", 500, 30, 620, 704, 704},
+		{"many streams", 300, 240, 620, 704, 704},
+		{"a round of rewrites", 450, 300, 600, 704, 854},
+		{"the same at the raised limit", 450, 300, 750, 854, 854},
+		{"thousands of waiting requests too", 520, 400, 660, 854, 896},
+		{"a shrinking heap", 420, 280, 790, 896, 806},
+		{"after the round", 300, 240, 790, 896, 704},
+	} {
+		h := heapSize{live: c.live * mib, scanned: c.scanned * mib, goal: c.goal * mib, limit: c.limit * mib}
+		if got := h.nextLimit(limit); got != int64(c.want*mib) {
+			t.Errorf("%s: the limit is %d MiB, want %d", c.name, got/mib, c.want)
 		}
 	}
 }

@@ -19,7 +19,7 @@ const (
 	// heapPerRate is the rise of core.Space.Heap that takes one append a second from each MiB of memory.
 	heapPerRate = 10
 	// fullHeap is the core.Space.Heap at which only leastRatePart of that one is left.
-	fullHeap, leastRatePart = core.ShortOfMemory + 2*heapPerRate, 8
+	fullHeap, leastRatePart = core.ShortOfMemory + 25, 8
 	// stalledAfter is how long appends are slowed while no ref is deleted. It exceeds the linger of a round.
 	stalledAfter = 15 * time.Minute
 	// paceWindow is the period in which admitted appends are counted.

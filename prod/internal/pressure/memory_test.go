@@ -43,11 +43,11 @@ func TestAppendsFollowWhatRewritesFree(t *testing.T) {
 			switch {
 			case taken < offered && (s.Heap < core.ShortOfMemory || !isDue):
 				t.Fatalf("a refusal needs a shortage that a round can end: %+v", s)
-			case taken < min(offered, 1000) && s.Heap <= 75:
+			case taken < min(offered, 1000) && s.Heap <= 80:
 				t.Fatalf("the stated capacity must be served: %d a second in %+v", taken, s)
 			case freed == 0 && now.Sub(refusingSince) > 16*time.Minute:
 				t.Fatal("refusals must end if no round frees anything")
-			case freed > 0 && otherHeap <= 60 && s.Heap > 85:
+			case freed > 0 && otherHeap <= 60 && s.Heap > 90:
 				t.Fatalf("the heap must stay within its limit: %+v", s)
 			}
 			if rows += taken; isDue && freed > 0 {
