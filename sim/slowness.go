@@ -17,9 +17,6 @@ func (s *Sim) drawSlowness() {
 	latencies := [...][2]core.Ms{{d.Service / 10, 0}, {0, d.Service / 15}, {d.Service / 10, d.Service / 30}}
 	drawn := latencies[s.choose("what stays slow", len(latencies))]
 	o.StoreLatency, o.MetastoreLatency = drawn[0], drawn[1]
-	if o.Theme == ChangingStores { // A star leaves out a failed store for this long, which in production outlasts any roll.
-		d.LiveHeadProbe = max(d.LiveHeadProbe, 3000)
-	}
 }
 
 // lastingLatency returns how long an operation takes at least.

@@ -43,7 +43,7 @@ func (s *Star) giveUpEpoch(t, root core.Turn, e *core.Env) starStep {
 	switch core.AtStep(&t, s.step) {
 	case starRollMintEpoch: // 1. Mint a new epoch, without a store that did not answer.
 		if s.absorber.broken { // The settlement would fail as well: the old epoch's marker is parked, and the rest goes on.
-			s.failures.forget(e.Stores.ByClass[s.Class], s.nextStores(t.Now, e)) // Only the pending slots show which stores work.
+			s.failures.forget(e.Stores.ByClass[s.Class], s.nextStores(e)) // Only the pending slots show which stores work.
 			s.abandon()
 			return starMintEpoch
 		}

@@ -43,7 +43,8 @@ type Star struct {
 	absorber absorber
 	expiries expiries
 	failures failures
-	rolling  bool // the epoch is being given up: nothing new begins
+	rolling  bool    // the epoch is being given up: nothing new begins
+	rolledAt core.Ms // when that began, until the next epoch is minted
 	roll     roll
 	leases   core.Group[leaseReturn]
 	leased   []openStream // that a roll opens again, or a close hands back; immutable
@@ -192,7 +193,7 @@ func (s *Star) register(t core.Turn, e *core.Env) starStep {
 
 // mintEpoch mints the next epoch, and goes on to a step with it.
 func (s *Star) mintEpoch(t core.Turn, e *core.Env, then starStep) starStep {
-	v := s.mint.Step(t, e, s.Name, s.Class, s.registration, s.nextStores(t.Now, e))
+	v := s.mint.Step(t, e, s.Name, s.Class, s.registration, s.nextStores(e))
 	if v == core.Working {
 		return s.step
 	}
@@ -202,6 +203,7 @@ func (s *Star) mintEpoch(t core.Turn, e *core.Env, then starStep) starStep {
 	case v == core.Done:
 		s.chain, s.right = mint.Chain, right{confirmed: mint.Confirmed, want: true, notices: s.right.notices, leaseless: s.right.leaseless}
 		s.failures.forget(e.Stores.ByClass[s.Class], s.chain.Const.Stores)
+		s.rolledAt = 0
 		if then == starRun {
 			s.beginEpoch()
 		}
@@ -235,6 +237,7 @@ func (s *Star) run(t core.Turn, e *core.Env) (next starStep, moved bool) {
 	switch {
 	case !s.rolling && s.mustRoll(t, e):
 		s.rolling = true
+		s.rolledAt = t.Now
 		return starRun, true
 	case s.rolling && s.idle():
 		s.forgetAppendClaims()

@@ -32,9 +32,11 @@ func (s *Star) takeAnswering(now core.Ms, e *core.Env, r *Request) {
 
 // nextStores chooses the stores of a new epoch. One that has failed is left out only if another is
 // known to work. Otherwise all others may be lost, and a chain in them alone could never be settled.
-func (s *Star) nextStores(now core.Ms, e *core.Env) []core.Store {
+//
+// Failures count as of the roll's start. A slow roll would otherwise forget its cause, and take that store again.
+func (s *Star) nextStores(e *core.Env) []core.Store {
 	class := e.Stores.ByClass[s.Class]
-	set := s.failures.storesFor(class, now, e.Dials.LiveHeadProbe)
+	set := s.failures.storesFor(class, s.rolledAt, e.Dials.LiveHeadProbe)
 	someFailed, someWork := false, false
 	for i, store := range s.chain.Const.Stores {
 		failed, works := s.pipeline.judgeStore(i)
