@@ -49,6 +49,7 @@ func TestMain(m *testing.M) {
 		if err := flag.Set("test.run", "^TestSeed$"); err != nil {
 			panic(err)
 		}
+		sim.CollectSeldom()
 	}
 	m.Run()
 }
