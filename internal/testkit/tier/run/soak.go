@@ -171,20 +171,32 @@ func (r *round) passedOnOtherCommits(jobs []job) []job {
 	return r.oldestFirst(slices.DeleteFunc(r.with(jobs, passed), func(j job) bool { return r.Results[j.command].Commit == current }))
 }
 
-// runJobs runs one job that waits for real servers at a time. Beside it, one that computes gets the idle processor time.
+// runJobs runs one job that waits for real servers at a time. Beside it, two that compute get the idle processor
+// time: many of those use one core only.
 func (r *round) runJobs(jobs []job, mayStart func() bool) error {
-	var errs [2]error
-	var kinds sync.WaitGroup
-	for i, computes := range []bool{false, true} {
-		kinds.Go(func() {
-			for _, j := range jobs {
-				if j.computes == computes && errs[i] == nil && mayStart() {
+	waiting, computing := make(chan job, len(jobs)), make(chan job, len(jobs))
+	for _, j := range jobs {
+		if j.computes {
+			computing <- j
+		} else {
+			waiting <- j
+		}
+	}
+	close(waiting)
+	close(computing)
+	queues := [...]chan job{waiting, computing, computing}
+	var errs [len(queues)]error
+	var workers sync.WaitGroup
+	for i, queue := range queues {
+		workers.Go(func() {
+			for j := range queue {
+				if errs[i] == nil && mayStart() {
 					errs[i] = r.runJob(j)
 				}
 			}
 		})
 	}
-	kinds.Wait()
+	workers.Wait()
 	return errors.Join(errs[:]...)
 }
 

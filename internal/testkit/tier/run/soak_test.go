@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/fstest"
 )
@@ -79,6 +80,15 @@ func TestAFailingJobDoesNotKeepTheOthersFromNewCommits(t *testing.T) {
 	writeFile(t, "commit", "fourth")
 	writeFile(t, "mended", "")
 	expectStart(t, "f", "0 left.\n  2 passed on third\n  1 passed on fourth\n")
+}
+
+// Each end of a named pipe waits for the other.
+func TestTwoComputingJobsRunAtOnce(t *testing.T) {
+	inModule(t, "computes 1 printf both >pipe\ncomputes 1 cat pipe >>ran", "")
+	if err := syscall.Mkfifo("pipe", 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expectStart(t, "both", "2 passed, 0 failed")
 }
 
 func TestARoundFindsItsTests(t *testing.T) {
