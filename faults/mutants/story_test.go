@@ -22,8 +22,9 @@ const (
 )
 
 var (
-	// A write is logged when it has landed, and so right after the violation that it caused.
-	violatingWrite = regexp.MustCompile(`(?m)^ *\d+ +\d+ - +BREACH .*\n *\d+ +(\d+) (\S+) +(?:land|late) +\S+ ((?:txn|create|delete|complete|abort|upload-part|copy-part).*)`)
+	// A write is logged when it has landed, and so right after the violation that it caused. Only the loss of a
+	// slot, which the simulator may inject at the same write, can come between them.
+	violatingWrite = regexp.MustCompile(`(?m)^ *\d+ +\d+ - +BREACH .*\n(?: *\d+ +\d+ - +lose .*\n)* *\d+ +(\d+) (\S+) +(?:land|late) +\S+ ((?:txn|create|delete|complete|abort|upload-part|copy-part).*)`)
 	storyKey       = regexp.MustCompile(`\S+/[^\s…]+`)
 	// keyNumber matches what stories write in another way than the log.
 	keyNumber = regexp.MustCompile(`\b(?:[0-9a-f]{24}/|[0-9a-f]+\b)`)
