@@ -232,6 +232,7 @@ record then fails until the bug is fixed, and is ready for scenarios/regress.`,
 			} else if err := ofSeeds.check(c, "a record"); err != nil {
 				return err
 			}
+			sim.CollectSeldom()
 			shrinkFile := story.Shrink
 			if isIncident(path) {
 				shrinkFile = shrinkIncident
