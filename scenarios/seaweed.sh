@@ -27,11 +27,17 @@ pid=$!
 trap 'kill $pid 2>/dev/null; wait $pid 2>/dev/null || true; rm -rf "$dir"' EXIT
 
 url=http://127.0.0.1:$port
+put() {
+	curl -sf -m 30 -o /dev/null -X PUT --aws-sigv4 aws:amz:us-east-1:s3 -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "$@"
+}
+
+# SeaweedFS answers at once, but for its first seconds it cannot store an object.
 tries=0
-until curl -s -o /dev/null "$url"; do
+until put "$url/ready"; put "$url/ready/object" -H 'Content-Type: text/plain' -d text; do
 	tries=$((tries + 1))
 	if [ $tries -gt 120 ] || ! kill -0 $pid 2>/dev/null; then
-		echo "SeaweedFS does not answer at $url; its log is $dir.log:" >&2
+		echo "SeaweedFS stores no object at $url; its log is $dir.log:" >&2
 		tail -20 "$dir.log" >&2
 		exit 1
 	fi
