@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// enoughCases is the least number of cases that must draw every option and meet every event. A push runs 400.
+// enoughCases is the least number of cases that must draw every option and meet every event. Only make soak
+// and make components run as many.
 const enoughCases = 300
 
 // Coverage fails a test whose cases leave out an option, or never meet an event such as a wait that is given up.

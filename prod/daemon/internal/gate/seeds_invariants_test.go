@@ -65,6 +65,10 @@ func (s *seed) checkInvariants() {
 		if err != nil && !errors.Is(err, errUnchecked) && (s.happened.IsZero() || !isRight) {
 			s.Errorf("process %d is refused for the wrong reason: %v", i, err)
 		}
+		term, _ := format.DecodeTerm(p.link.to.rows[keys.TermKey].Val) // The row is missing before the first term.
+		if term.Nonce != "" && !strings.HasPrefix(term.Nonce, s.config.NoncePrefix) {
+			s.Errorf("the nonce of a term must begin with %q, and is %q", s.config.NoncePrefix, term.Nonce)
+		}
 	}
 }
 

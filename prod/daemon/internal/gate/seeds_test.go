@@ -104,6 +104,7 @@ func newSeed(c *steptest.Case, coverage *steptest.Coverage, log *slog.Logger) *s
 		Env: core.Env{Dials: core.SpecDials(), Generation: 1}, ClusterID: "id", Log: log, Stores: map[core.Store]exec.ObjectStore{},
 		Running: func() string { return "a star" }, Latency: func() time.Duration { return 2 * c.Latency },
 	}
+	s.config.NoncePrefix = steptest.Pick(c, "prefix of nonces", "", "site@")
 	env := &s.config.Env
 	env.Dials.BackupEvery, env.Dials.ScanPage = 60_000, steptest.Pick(c, "rows before a mirror", 1000, 4)
 	for i, name := range []core.Store{"a", "b"}[:1+c.Below("further buckets", 2)] {
