@@ -299,13 +299,26 @@ func nextKey(page *core.Reply, from string) string {
 	return from
 }
 
+// writePart writes a part. After the last one, a backup that could not stamp announces itself. Its manifest
+// may land after a rollback, and would hide the changes that have got its revisions meanwhile.
 func (b *Backup) writePart(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
-	if v := b.write(t, b.Name.Part(b.Manifest.Parts), b.part, e.Dials.NotAfter(t.Now)); v != core.Done {
-		return 0, v
+	if b.part != "" {
+		if v := b.write(t, b.Name.Part(b.Manifest.Parts), b.part, e.Dials.NotAfter(t.Now)); v != core.Done {
+			return 0, v
+		}
+		b.part = ""
+		b.Manifest.Parts++
 	}
-	b.Manifest.Parts++
-	if b.part = ""; b.from == "" {
+	switch {
+	case b.from != "":
+		return backupReadRows, core.Done
+	case b.stamps || b.Cluster != "":
 		return backupConfirmGeneration, core.Done
 	}
-	return backupReadRows, core.Done
+	key := announcement(b.Name).Key()
+	return backupConfirmGeneration, b.write(t, key, format.Seal(key, ""), e.Dials.NotAfter(t.Now))
 }
+
+// announcement shows a Check the revision of a backup before its manifest does. It is a hold that has
+// always ended, so it keeps no backup, and every release lists it and deletes it.
+func announcement(b keys.Backup) keys.Hold { return keys.Hold{Backup: b} }

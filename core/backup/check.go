@@ -58,6 +58,7 @@ type Check struct {
 	list    List
 	read    Read
 	backups []keys.Backup // that are newer than the stamp; the first is being compared; immutable
+	claimed int64         // the highest revision of a backup, whole or only announced
 	parts   uint32
 	part    uint32
 	rows    []core.Row // of the part; immutable
@@ -111,6 +112,7 @@ func (c *Check) Step(t core.Turn, e *core.Env, store core.Store, depth Depth) co
 			if c.list.Answered == 0 {
 				return core.Again
 			}
+			c.claimed = c.list.highestRev(e.Generation)
 			c.backups, c.list, c.step = c.list.Newest(e.Generation), List{}, checkReadStamp
 		case checkReadStamp:
 			if v := c.readStamp(t); v != core.Done {
@@ -134,16 +136,21 @@ func (c *Check) Step(t core.Turn, e *core.Env, store core.Store, depth Depth) co
 				c.step = c.find(SetBack)
 			}
 		case checkChooseBackup:
-			if c.step = checkDone; len(c.backups) > 0 && c.backups[0].Rev > c.stamp {
+			if c.step = checkDone; c.claimed > c.stamp {
 				c.part, c.from, c.step = 0, FirstKey, checkReadRevision
 			}
-		case checkReadRevision: // Revisions that the backup claims to cover must not be given out again.
+		case checkReadRevision: // Revisions that a backup claims to cover must not be given out again.
 			reply, v := c.calls.One(t, core.ReadRevision)
 			if v != core.Done {
 				return v
 			}
-			if c.step = checkReadManifest; reply.Rev < c.backups[0].Rev {
+			switch {
+			case reply.Rev < c.claimed:
 				c.step = c.find(SetBack)
+			case len(c.backups) > 0 && c.backups[0].Rev > c.stamp:
+				c.step = checkReadManifest
+			default:
+				c.step = checkDone
 			}
 		case checkReadManifest:
 			manifest, v := c.read.Manifest(t, []core.Store{store}, c.backups[0])

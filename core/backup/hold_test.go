@@ -91,6 +91,24 @@ func TestAPruneBoundsHolds(t *testing.T) {
 	}
 }
 
+func TestAnAnnouncementStaysWhileItsManifestMayLand(t *testing.T) {
+	whole, late := backupsAt(1, 40, 35), backupsAt(1, 45)[0]
+	for name, test := range map[string]struct {
+		p      prune
+		pruned bool
+	}{
+		"unfinished": {prune{list: List{Backups: whole}}, false},
+		"given up":   {prune{list: List{Backups: whole}, failed: late}, true},
+		"whole":      {prune{list: List{Backups: backupsAt(1, 45, 40, 35)}}, true},
+		"overtaken":  {prune{list: List{Backups: backupsAt(1, 50, 40, 35)}}, true},
+	} {
+		test.p.page, test.p.askedAt = []core.Item{{Key: announcement(late).Key()}}, 60*minute
+		if pruned := test.p.condemn(whole[1]) != nil; pruned != test.pruned {
+			t.Errorf("the announcement of a backup that is %s is pruned: %v", name, pruned)
+		}
+	}
+}
+
 func TestPartOfAListingRaisesNoFloor(t *testing.T) {
 	var l List
 	var x core.Exchange

@@ -161,6 +161,19 @@ func (l *List) Restorable() []keys.Backup { return l.Backups[:min(len(l.Backups)
 // Newest returns the newest Retained backups of a generation, newest first.
 func (l *List) Newest(generation uint32) []keys.Backup { return l.Kept(generation, 0) }
 
+// highestRev returns the highest revision that a backup of a generation has, or has announced.
+func (l *List) highestRev(generation uint32) (rev int64) {
+	if newest := l.Newest(generation); len(newest) > 0 {
+		rev = newest[0].Rev
+	}
+	for _, h := range l.Holds {
+		if h.Backup.Generation == generation {
+			rev = max(rev, h.Backup.Rev)
+		}
+	}
+	return rev
+}
+
 // Kept returns the backups that stay, newest first: Retained of a generation, and those back to one that
 // began a whole window before a newer one, or that a hold names. These may be of earlier generations. The
 // window of a cluster is its read grace.

@@ -122,3 +122,31 @@ func (c *Cluster) judgePrune(change *world.Change) {
 		c.BreakLaw(law.Acked, "%s is deleted, and the later backups do not span the undo window", change.Key)
 	}
 }
+
+// judgeManifest holds that a store refuses every snapshot from before a backup once it is sent the manifest,
+// which may land at any later time. The log does that for a backup that has stamped.
+func (g *gate) judgeManifest(op *core.Op) {
+	c := g.cluster
+	if op.Kind != core.KCreate || g.fleet.old != nil || c.judge == nil {
+		return
+	}
+	b, err := keys.ParseManifest(op.Key)
+	if stamp, _ := c.World.Meta.Lookup(keys.StampKey); err != nil || stamp.Rev >= b.Rev {
+		return
+	}
+	snapshot, ok := c.World.Meta.At(b.Rev - 1)
+	if !ok {
+		return
+	}
+	defer c.BeginTrial()()
+	w := c.World.Clone()
+	w.Meta, w.Bucket(op.Store).Down = snapshot, false
+	var check backup.Check
+	v := c.runAlone(w, func(t core.Turn, _ *core.Env) core.Verdict {
+		return check.Step(t, &g.proc.Env, op.Store, backup.CheckRows)
+	})
+	if v == core.Done && check.Finding == backup.Sound {
+		c.BreakLaw(law.Acked, "%s sends %s to %s, which accepts a snapshot that would give that revision out again",
+			g.proc.Name, op.Key, op.Store)
+	}
+}

@@ -19,15 +19,15 @@ import (
 
 // logPosition is how far a metastore has got in the change log.
 type logPosition struct {
-	stamp int64
-	term  format.Term
+	rev, stamp int64
+	term       format.Term
 }
 
 func positionOf(m *world.Meta) *logPosition {
 	stamp, _ := m.Lookup(keys.StampKey)
 	row, _ := m.Lookup(keys.TermKey)
 	term, _ := format.DecodeTerm(row.Val) // An absent row has proposed none.
-	return &logPosition{stamp.Rev, term}
+	return &logPosition{m.Rev(), stamp.Rev, term}
 }
 
 // awaitsTerm reports whether a fleet may not stamp yet. A term can void nothing without a rollback or a late
@@ -55,7 +55,7 @@ func (g *gate) stepTerm(t core.Turn) bool {
 	return !g.termTried
 }
 
-// noteStraggler notes the late object of a proposal or a change that a rollback has undone. It shows the
+// noteStraggler notes the late object of a proposal, a change or a backup that a rollback has undone. It shows the
 // rollback, although the check of the snapshot may have passed. A log object does so only until the next term.
 func (c *Cluster) noteStraggler(writer *fleet, key string) {
 	if writer == nil || writer.rolledBackTo == nil {
@@ -73,6 +73,12 @@ func (c *Cluster) noteStragglerFor(f *fleet, kept *logPosition, key string) {
 		}
 		return
 	}
+	if b, isBackup := backupOf(key); isBackup {
+		if f.isSnapshot && b.Generation == f.generation && b.Rev > kept.rev {
+			f.lacksLog = true
+		}
+		return
+	}
 	generation, stamp, term, err := keys.ParseLogInTerm(key)
 	undone := stamp > kept.stamp || term > keys.LogTermOf(kept.term.Current) // No run has so many terms that they wrap.
 	if err != nil || !undone {
@@ -84,6 +90,15 @@ func (c *Cluster) noteStragglerFor(f *fleet, kept *logPosition, key string) {
 	if f.isSnapshot && generation == f.generation && !f.hasTerm {
 		f.lacksLog = true
 	}
+}
+
+// backupOf returns the backup that a manifest or a hold names.
+func backupOf(key string) (keys.Backup, bool) {
+	if hold, err := keys.ParseHold(key); err == nil {
+		return hold.Backup, true
+	}
+	b, err := keys.ParseManifest(key)
+	return b, err == nil
 }
 
 // judgeFinding allows only the finding of a process that has outlived its metastore, or that a straggler explains.
