@@ -320,5 +320,5 @@ func (b *Backup) writePart(t core.Turn, e *core.Env) (backupStep, core.Verdict) 
 }
 
 // announcement shows a Check the revision of a backup before its manifest does. It is a hold that has
-// always ended, so it keeps no backup, and every release lists it and deletes it.
+// always ended, so it keeps no backup, and shows in no status.
 func announcement(b keys.Backup) keys.Hold { return keys.Hold{Backup: b} }

@@ -35,7 +35,8 @@
 //     The parts of a failed backup go at once. After a crash, or a manifest without an answer, they stay as
 //     long as the backup would have.
 //   - backup/hold-… is written by a recovery, twice each time that it renews its hold: see TakeHold. It deletes
-//     its earlier ones, and a prune deletes those that have ended or exceed LongestHold.
+//     its earlier ones, and a prune deletes those that have ended or exceed LongestHold. A backup of a full
+//     metastore writes one too, to announce its revision. That stays until a later backup is whole.
 //   - log/ is written before a create, delete, change of settings or token, start or cut of a chain,
 //     first append on a star, or rewrite is acted on. Concurrent changes share an object, which stays
 //     until the oldest backup has them. Above 1,000 unlogged changes, new ones are not attempted.

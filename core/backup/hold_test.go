@@ -91,7 +91,7 @@ func TestAPruneBoundsHolds(t *testing.T) {
 	}
 }
 
-func TestAnAnnouncementStaysWhileItsManifestMayLand(t *testing.T) {
+func TestAnAnnouncementStaysUntilALaterBackup(t *testing.T) {
 	whole, late := backupsAt(1, 40, 35), backupsAt(1, 45)[0]
 	for name, test := range map[string]struct {
 		p      prune
@@ -99,7 +99,7 @@ func TestAnAnnouncementStaysWhileItsManifestMayLand(t *testing.T) {
 	}{
 		"unfinished": {prune{list: List{Backups: whole}}, false},
 		"given up":   {prune{list: List{Backups: whole}, failed: late}, true},
-		"whole":      {prune{list: List{Backups: backupsAt(1, 45, 40, 35)}}, true},
+		"whole":      {prune{list: List{Backups: backupsAt(1, 45, 40, 35)}}, false},
 		"overtaken":  {prune{list: List{Backups: backupsAt(1, 50, 40, 35)}}, true},
 	} {
 		test.p.page, test.p.askedAt = []core.Item{{Key: announcement(late).Key()}}, 60*minute

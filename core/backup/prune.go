@@ -153,11 +153,11 @@ func (p *prune) condemn(oldest keys.Backup) (dead []string) {
 }
 
 // isOver reports whether a hold has ended, or is too long. The newest backup is old while backups fail, so the
-// auditor's clock must find the hold too long as well. An announcement stays while its manifest may land, and
-// would be the newest.
+// auditor's clock must find the hold too long as well. An announcement stays until a later backup is whole: it
+// sorts after its manifest, so a listing could miss both if that replaced it.
 func (p *prune) isOver(h keys.Hold) bool {
 	if h == announcement(h.Backup) {
-		return h.Backup == p.failed || h.Backup.Manifest() <= p.list.Backups[0].Manifest()
+		return h.Backup == p.failed || h.Backup.Manifest() < p.list.Backups[0].Manifest()
 	}
 	newest := p.list.Backups[0].Began
 	return h.Until <= newest || h.Until > max(newest, p.askedAt)+LongestHold

@@ -46,13 +46,14 @@ func (c *Cluster) followLosses(change *world.Change) {
 		return
 	}
 	object := c.World.Bucket(change.Store).Lookup(change.Key)
+	_, noManifest := keys.ParseManifest(change.Key)
 	switch {
 	case strings.HasPrefix(change.Key, keys.SlotsPrefix) && !checks.IsFence(object),
 		strings.HasPrefix(change.Key, keys.LogsPrefix) && logsDeletion(object):
 		t.uncovered = append(t.uncovered, object)
 	case strings.HasPrefix(change.Key, keys.LogsPrefix) && changesIn(object) != nil:
 		t.otherLogs = append(t.otherLogs, object)
-	case strings.HasPrefix(change.Key, keys.ManifestsPrefix) && change.Key > t.manifest && t.uncovered != nil:
+	case noManifest == nil && change.Key > t.manifest && t.uncovered != nil:
 		random := rand.New(rand.NewPCG(uint64(c.Now()), uint64(c.Count.Effects)))
 		c.tryLoss(change, t.uncovered[random.IntN(len(t.uncovered))], c.Options.LossyRestores)
 		ofStreams := slices.DeleteFunc(slices.Clone(t.otherLogs), func(o *world.Object) bool { return c.streamsWithRecords(o, 0) == nil })
