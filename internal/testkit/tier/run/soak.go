@@ -218,6 +218,7 @@ func (r *round) runJob(j job) error {
 	cmd := exec.Command("sh", "-c", j.command)
 	if j.computes {
 		cmd = exec.Command("nice", "-n", "19", "sh", "-c", j.command)
+		cmd.Env = append([]string{"GOGC=400"}, os.Environ()...) // As for the computing tier in the Makefile.
 	}
 	cmd.Stdout, cmd.Stderr = log, log
 	exit := cmd.Run()
