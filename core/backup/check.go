@@ -136,7 +136,8 @@ func (c *Check) Step(t core.Turn, e *core.Env, store core.Store, depth Depth) co
 				c.step = c.find(SetBack)
 			}
 		case checkChooseBackup:
-			if c.step = checkDone; c.claimed > c.stamp {
+			c.step = checkDone
+			if c.claimed > c.stamp {
 				c.part, c.from, c.step = 0, FirstKey, checkReadRevision
 			}
 		case checkReadRevision: // Revisions that a backup claims to cover must not be given out again.
