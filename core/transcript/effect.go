@@ -16,16 +16,19 @@ const (
 	opTxn
 	opBody
 	opParts
-	opFields
 )
 
-func (w *writer) op(o *core.Op) {
-	var has uint64
+func fieldsOfOp(o *core.Op) (has uint64) {
 	for bit, on := range [...]bool{o.Num != 0, o.CRC != 0, o.Store != "", o.Key != "", o.End != "", o.Val != "", o.Off != 0, o.Len != 0, o.Until != 0, len(o.Txn) > 0, len(o.Body) > 0, len(o.Parts) > 0} {
 		if on {
 			has |= 1 << bit
 		}
 	}
+	return has
+}
+
+func (w *writer) op(o *core.Op) {
+	has := fieldsOfOp(o)
 	w.Byte(byte(o.Kind))
 	w.Uint(has)
 	if has&opNum != 0 {
@@ -81,7 +84,6 @@ func (w *writer) op(o *core.Op) {
 func (p *reader) op() (o core.Op) {
 	o.Kind = core.Kind(p.Below(core.Kinds))
 	has := p.Uint()
-	p.Need(has < opFields)
 	if has&opNum != 0 {
 		o.Num = p.Int32()
 	}
@@ -123,6 +125,7 @@ func (p *reader) op() (o core.Op) {
 	if has&opParts != 0 {
 		o.Parts = list(p, 1, p.Text)
 	}
+	p.Need(has == fieldsOfOp(&o))
 	return o
 }
 
@@ -181,15 +184,19 @@ const (
 	reFields
 )
 
-func (w *writer) reply(r *core.Reply) {
-	var has uint64
+func fieldsOfReply(r *core.Reply) (has byte) {
 	for bit, on := range [...]bool{r.More, r.Rev != 0, r.Size != 0, r.Val != "", len(r.Rows) > 0, len(r.Items) > 0} {
 		if on {
 			has |= 1 << bit
 		}
 	}
+	return has
+}
+
+func (w *writer) reply(r *core.Reply) {
+	has := fieldsOfReply(r)
 	w.Byte(byte(r.Outcome))
-	w.Byte(byte(has))
+	w.Byte(has)
 	if has&reRev != 0 {
 		w.Int(r.Rev)
 	}
@@ -245,5 +252,6 @@ func (p *reader) reply() (r core.Reply) {
 			return x
 		})
 	}
+	p.Need(has == fieldsOfReply(&r))
 	return r
 }

@@ -209,6 +209,22 @@ func TestZerosAreANumber(t *testing.T) {
 	}
 }
 
+func TestAFieldThatIsThereHasAValue(t *testing.T) {
+	const turn, end = "\x04\x00\x00\x00\x00", "\x00\x00"
+	for name, record := range map[string]func(fields, value byte) string{
+		"reply":     func(fields, value byte) string { return turn + string([]byte{0, 0, 0, fields, value, 0}) + end },
+		"operation": func(fields, value byte) string { return turn + string([]byte{1, 1, 0, 0, fields, value}) + end },
+	} {
+		const number = 2 // A reply's revision, and an operation's checksum.
+		if _, err := Decode(record(number, 2)); err != nil {
+			t.Errorf("the %s with a value: %v", name, err)
+		}
+		if _, err := Decode(record(number, 0)); !errors.Is(err, ErrDamaged) {
+			t.Errorf("the %s with a zero that no writer would write: %v", name, err)
+		}
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	for k := KSegment; k < kinds; k++ {
 		f.Add(string(Append(nil, full(k))))
