@@ -199,7 +199,8 @@ func (l *List) kept(generation uint32, window core.Ms, onlyConfirmed bool) []key
 		return all[:n]
 	}
 	for latest := all[0]; n < len(all); n++ {
-		if all[n-1].Began <= latest.Began-window && all[n].Manifest() < l.oldestHeld(latest, onlyConfirmed) {
+		coversWindow := all[n-1].Began <= latest.Began-window && !isPassedOver(all, n-1)
+		if coversWindow && all[n].Manifest() < l.oldestHeld(latest, onlyConfirmed) {
 			break
 		}
 		if all[n-1].Began > latest.Began {
@@ -207,6 +208,12 @@ func (l *List) kept(generation uint32, window core.Ms, onlyConfirmed bool) []key
 		}
 	}
 	return all[:n]
+}
+
+// isPassedOver reports whether a recovery takes the next older backup instead of the i-th, which is the last of its
+// generation. The restore after it may not have used it, and then sweeps objects that it names.
+func isPassedOver(all []keys.Backup, i int) bool {
+	return i > 0 && all[i-1].Generation != all[i].Generation && all[i+1].Generation == all[i].Generation
 }
 
 // ofGeneration returns the first backups, up to one of another generation.
