@@ -181,8 +181,8 @@ func (l *List) highestRev(generation uint32) (rev int64) {
 // Backups are ordered by revision, so a slow one can be the newest without having begun last. It does not
 // bring back the backups that another has put out of the window: their objects may be gone.
 //
-// Invariant: each of Recoverable restores, up to any later time of its generation. No clock is read, so a
-// wrong one prunes nothing.
+// Invariant: each of Recoverable restores, up to any later time of its generation, unless a restore has
+// skipped it. No clock is read, so a wrong one prunes nothing.
 func (l *List) Kept(generation uint32, window core.Ms) []keys.Backup {
 	return l.kept(generation, window, false)
 }
