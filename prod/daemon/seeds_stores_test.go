@@ -217,13 +217,14 @@ func (s *clusterSeed) setObject(o core.Obj, text string) {
 	}
 }
 
-// objects lists the buckets in use, by key.
+// objects lists the buckets in use, by key. Holds share the prefix of manifests, and are not listed as such.
 func (s *clusterSeed) objects(prefix string) (all []core.Obj) {
 	s.Lock()
 	defer s.Unlock()
 	for _, b := range s.config.buckets() {
 		for key := range s.buckets[b.Name].Objects {
-			if strings.HasPrefix(key, s.folder+prefix) {
+			isHoldAmongManifests := prefix == keys.ManifestsPrefix && strings.HasPrefix(key, s.folder+keys.HoldsPrefix)
+			if strings.HasPrefix(key, s.folder+prefix) && !isHoldAmongManifests {
 				all = append(all, core.Obj{Store: core.Store(b.Name), Key: key[len(s.folder):]})
 			}
 		}
