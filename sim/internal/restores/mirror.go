@@ -48,7 +48,7 @@ func (c *Cluster) stepCopier() {
 		c.copier.target = world.New(world.LimitsOf(&c.Dials), c.World.Dialect, slices.Concat(c.Stores.ByClass[:]...)...)
 	}
 	// The runs are spread over the time of the faults.
-	if m := c.copier; m.tried < mostCopies && c.Count.Effects > int64((1+m.tried)*c.Effects/8) {
+	if m := c.copier; m.tried < mostCopies && c.Count.Effects > int64((1+m.tried)*c.Options.EffectsPerCopy) {
 		defer c.BeginTrial()()
 		for m.pause--; m.pause < 0 && m.tried < mostCopies; {
 			if m.step(); m.random.IntN(4) == 0 {
