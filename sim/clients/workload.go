@@ -81,6 +81,8 @@ type request struct {
 	stream *streamState
 	chunks []*checks.Chunk
 	fenced bool // the star was replaced as the request was made
+
+	isImplied bool // follows from other events, so a replay makes it again without a line in the record
 }
 
 // addStream adds a stream that a client has made.
@@ -231,7 +233,9 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 		return // Clients wait for answers. So a star that is paused does not get ever more requests.
 	}
 	w.awaitAnswer(p, &r, a)
-	w.tellStarRequest(p, &r)
+	if !a.isImplied {
+		w.tellStarRequest(p, &r)
+	}
 	p.PushRequest(serve.Queue, r.Encode())
 }
 
