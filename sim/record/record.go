@@ -95,7 +95,7 @@ type Line struct {
 	Reply bool     // DoLand: the reply is delivered at once
 	Skews bool     // DoStart: the process's clock is off, by Skew
 	Skew  core.Ms
-	Mark  bool // DoLand, DoReply: a CutAfter was to cut the process after this turn, and a CutMark did so first; a replay does not look at it
+	Mark  bool // DoLand, DoReply: a CutAfter was to cut the process after this turn, and a CutMark did so first
 	Ask   *sim.Request
 }
 
