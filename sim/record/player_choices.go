@@ -21,7 +21,11 @@ func (pl *player) FaultForReply(e *sim.Effect) faults.Kind { return pl.FaultFor(
 // CutsAtMark reports whether the process is cut for what its turn has noted.
 func (pl *player) CutsAtMark(_ *sim.Proc, e *sim.Effect) bool {
 	fate := noteOf(e).fate
-	return fate != nil && (fate.Fault == faults.CutMark || fate.Fault == faults.CutAfter && fate.Mark)
+	if fate == nil {
+		return false
+	}
+	withinCut := fate.Fault == faults.CutAfter && fate.Mark
+	return fate.Fault == faults.CutMark || withinCut
 }
 
 // FaultStrikes replays the details of a fault.
