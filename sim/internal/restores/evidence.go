@@ -62,6 +62,21 @@ func (e *evidence) isAbsorbed() bool {
 	return err == nil && e.slot < head.Checkpoint
 }
 
+// hasRef reports whether the backup was taken during the lost slot's absorb, and has a ref to it already.
+// A restore reports the slot and leaves the ref, which the duties then treat like that of an absorbed slot.
+func (e *evidence) hasRef() bool {
+	for key, val := range e.backedUp {
+		if _, _, err := keys.ParseRef(key); err != nil {
+			continue
+		}
+		ref, _ := format.DecodeRef(val) // Package law reports rows that do not decode.
+		if ref.Star == e.star && ref.Epoch == e.epoch && slices.ContainsFunc(ref.Spans, func(s format.Span) bool { return s.Slot == e.slot }) {
+			return true
+		}
+	}
+	return false
+}
+
 // laterSlots returns the replicas of the slots that follow the lost one in its chain.
 func (e *evidence) laterSlots() (slots []*world.Object) {
 	for _, item := range listAll(e.buckets, keys.ChainPrefix(e.star, e.epoch)) {
@@ -111,9 +126,11 @@ func (c *Cluster) judgeLoss(w *world.World, e *evidence, report *restore.Report,
 	default: // The chain seems to end before the slot.
 		gone = append(e.laterSlots(), e.lost)
 	}
-	c.judge.JudgePast(w, slices.DeleteFunc(c.ackedChunks(), func(a *checks.Chunk) bool {
-		return isInAny(gone, a) && !isSilentGap(&w.Meta, a, report)
-	}), when)
+	if !e.hasRef() { // That ref has no bytes, whatever a restore does.
+		c.judge.JudgePast(w, slices.DeleteFunc(c.ackedChunks(), func(a *checks.Chunk) bool {
+			return isInAny(gone, a) && !isSilentGap(&w.Meta, a, report)
+		}), when)
+	}
 	c.judgeStreamsAfterLoss(w, e, when)
 }
 
