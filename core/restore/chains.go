@@ -19,6 +19,7 @@ type chain struct {
 	cut      uint64
 	cutRev   int64 // an old revision at which the cut was published and not yet swept; notCut: none was
 	unlogged bool  // only its slots are known, and its constants are a guess
+	yielded  bool  // see schedule.yield
 }
 
 const notCut = math.MaxInt64

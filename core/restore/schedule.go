@@ -17,6 +17,21 @@ func (s *schedule) pass(f *found) {
 	*s = schedule{current: next, deferred: true, forced: next == 0}
 }
 
+// yield moves the current chain behind all others, before a slot that has a fence in another store. If the log
+// has lost a cut that dropped the slot, later chains have acknowledged other records under its sequence numbers.
+// These must be absorbed first. If the cut has kept the slot, those chains wait for it at a gap.
+func (s *schedule) yield(f *found) {
+	c := f.chains[s.current]
+	c.yielded = true
+	s.finish(f)
+	f.chains = append(f.chains, c) // finish has made a new slice.
+}
+
+// mustYield reports whether a chain yields before a slot.
+func (c *chain) mustYield(slot *readSlot) bool {
+	return slot.fenced && c.cutRev == notCut && !c.yielded
+}
+
 // finish removes the current chain.
 func (s *schedule) finish(f *found) {
 	f.chains = slices.Concat(f.chains[:s.current], f.chains[s.current+1:])
