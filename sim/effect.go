@@ -20,6 +20,7 @@ type Effect struct {
 	sentLine   int        // the length of the log as the effect was sent
 	sentAt     core.Ms    // when the effect was sent, in true time
 	session    string     // of the process at that time
+	askedUntil core.Ms    // Op.Until as the machine gave it; a gate may lower it
 	step       uint32     // that sent the effect (boundaries.StepNumber); 0: not known
 	crashPoint int        // at which the effect was sent: an index of boundaries.CrashPoints, or -1
 	stage      stage      // what the next move is
@@ -71,7 +72,8 @@ func (s *Sim) addEffect(p *Proc, sent *core.Effect, step uint32) {
 	s.lastSerial++
 	e := s.newEffect()
 	*e = Effect{Proc: p, Path: sent.Path, Op: sent.Op, Serial: s.lastSerial, SentByClock: p.Clock(),
-		sentAt: s.now, sentLine: s.lines, session: p.session, step: step, crashPoint: crashPoint, movableIndex: -1, inFlightIndex: len(p.inFlight)}
+		sentAt: s.now, sentLine: s.lines, session: p.session, askedUntil: sent.Op.Until,
+		step: step, crashPoint: crashPoint, movableIndex: -1, inFlightIndex: len(p.inFlight)}
 	s.Choices.EffectSent(e)
 	p.inFlight = append(p.inFlight, e)
 	s.guardSent(e)
