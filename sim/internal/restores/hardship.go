@@ -32,9 +32,13 @@ func (c *Cluster) BeginLastHardship() {
 		return
 	}
 	c.quotaHardship = true
-	c.CallAfter(c.Dials.ReadGrace/2, func() { meta.ExceedQuota(0) })
+	c.CallAfter(c.Dials.ReadGrace/2, func() {
+		if c.Serves() { // Its processes may have refused the metastore since, and then a restore runs.
+			meta.ExceedQuota(0)
+		}
+	})
 	c.CallAt(c.hardshipEnd(), func() {
-		if c.quotaHardship = false; h == sim.FullThenSetBack {
+		if c.quotaHardship = false; h == sim.FullThenSetBack && c.Serves() {
 			stamp, _ := meta.Lookup(keys.StampKey)
 			c.setBack(uint64(meta.Rev()-stamp.Rev), c.Options.BumpsRevisions)
 		}
