@@ -117,6 +117,7 @@ func (w *worker) run(t *trial) {
 	}
 	trace := fnv.New64a()
 	r := sim.Run(sim.Config{Seed: t.Seed, Scene: func(s *sim.Sim) {
+		s.Input = func(any) { w.noteProgress(s) } // Machines on copies of the world send no effect of the run.
 		clients.Nova(s)
 		if judge, ok := s.Laws.(*checks.Judge); ok {
 			judge.Observe(w.tracer(s, trace))
@@ -127,13 +128,18 @@ func (w *worker) run(t *trial) {
 	}
 }
 
+// noteProgress gives the run the time for another turn, unless it is too long.
+func (w *worker) noteProgress(s *sim.Sim) {
+	if s.Count.Effects < longestRun {
+		w.deadline.Store(0)
+	}
+}
+
 // tracer hashes what the fingerprint of a run leaves out: answers, keys and stored values.
 func (w *worker) tracer(s *sim.Sim, trace hash.Hash64) checks.Observer {
 	return checks.Observer{
 		Sent: func(e *sim.Effect) {
-			if s.Count.Effects < longestRun {
-				w.deadline.Store(0)
-			}
+			w.noteProgress(s)
 			if e.Op.Kind == core.KGive {
 				trace.Write([]byte(e.Op.Val))
 			}
