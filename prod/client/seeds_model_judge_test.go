@@ -243,6 +243,8 @@ func (r *modelRun) report(n client.Notice) {
 		isMissed = n.Restored || n.From < n.To
 		r.pass(n.ID, n.From, nil)
 		delete(r.passed, n.ID)
+		// A restore may bring the stream back. The worker then knows nothing of its failures.
+		maps.DeleteFunc(r.retries, func(key string, _ retry) bool { return strings.HasPrefix(key, n.ID+" ") })
 	case client.Unlisted:
 		r.unlisted[n.ID] = true
 	case client.ReadFailed, client.ListFailed, client.NoStreams:
