@@ -38,7 +38,8 @@ func (c *Cluster) BeginLastHardship() {
 		}
 	})
 	c.CallAt(c.hardshipEnd(), func() {
-		if c.quotaHardship = false; h == sim.FullThenSetBack && c.Serves() {
+		c.quotaHardship = false
+		if h == sim.FullThenSetBack && c.Serves() {
 			stamp, _ := meta.Lookup(keys.StampKey)
 			c.setBack(uint64(meta.Rev()-stamp.Rev), c.Options.BumpsRevisions)
 		}
