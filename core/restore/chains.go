@@ -19,7 +19,8 @@ type chain struct {
 	cut      uint64
 	cutRev   int64 // an old revision at which the cut was published and not yet swept; notCut: none was
 	unlogged bool  // only its slots are known, and its constants are a guess
-	yielded  bool  // see schedule.yield
+
+	yieldsFrom uint64 // it does not yield again before the slots below; see schedule.yield
 }
 
 const notCut = math.MaxInt64
