@@ -23,10 +23,10 @@ func (j *Judge) Observe(o Observer) { j.observers = append(j.observers, o) }
 
 // ReplyDelivered tells the observers of a reply.
 func (j *Judge) ReplyDelivered(e *sim.Effect, r *core.Reply) {
+	j.noteLost(e, r) // Also of an old process: a restore may take a backup of its metastore.
 	if j.ofGate = !j.judges(e); j.ofGate {
 		return
 	}
-	j.noteLost(e, r)
 	j.reads.replied(e, r)
 	j.outputs.replied(e, r, j.bodies.stood)
 	j.uploads.replied(e, r)
