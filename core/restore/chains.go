@@ -17,6 +17,7 @@ import (
 type chain struct {
 	protocol.Chain
 	cut      uint64
+	cutAt    core.Ms
 	cutRev   int64 // an old revision at which the cut was published and not yet swept; notCut: none was
 	unlogged bool  // only its slots are known, and its constants are a guess
 
@@ -79,7 +80,7 @@ func (f *found) noteChain(row core.Row) {
 		if head.State != format.ChainCut {
 			return
 		}
-		c.cut, c.cutRev = head.Cut, row.Rev
+		c.cut, c.cutAt, c.cutRev = head.Cut, head.CutAt, row.Rev
 	}
 	f.putChain(c)
 }

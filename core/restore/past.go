@@ -67,11 +67,18 @@ func (r *Restore) dropLater() {
 	later := r.candidates[0]
 	r.candidates = r.candidates[1:]
 	if last := r.candidates[0]; last.Generation < later.Generation {
-		r.Report.logEnd = keys.LogEnd(last.Generation, math.MaxInt64)
+		r.Report.logEnd, r.Report.ended = keys.LogEnd(last.Generation, math.MaxInt64), true
 		if len(r.candidates) > 1 && r.candidates[1].Generation == last.Generation {
 			r.candidates = r.candidates[1:]
 		}
 	}
+}
+
+// cutProvesSlots reports whether each slot below a chain's cut must exist. A cut from after Until proves nothing
+// in a generation that has ended: an old process may have logged it after the restore had cut the chain lower.
+func (c *chain) cutProvesSlots(report *Report, until core.Ms) bool {
+	mayBeVoid := report.ended && c.cutAt > until
+	return c.cutRev != notCut && !mayBeVoid
 }
 
 // laterStreams returns the streams of which a slot has records from after a time, unless that is 0.

@@ -59,3 +59,31 @@ func TestAChangeWithoutATimeIsReported(t *testing.T) {
 		t.Errorf("it ends %s: %+v", v, report)
 	}
 }
+
+// An old auditor can log a cut after a restore has fenced the chain. The cut then includes a slot that has
+// landed beside the fence, and that the new generation deletes as garbage.
+func TestALateCutOfAnEndedGenerationProvesNoSlot(t *testing.T) {
+	c := newCluster(t)
+	id := c.create("s")
+	c.fill(id, 3)
+	before, old := c.Now, c.World.Clone().Meta
+	c.Now += 1000
+	c.restoreWith()
+	c.Meta = old
+	c.cut("s", 1, 4)
+	if report, v := c.past(before); v != core.Done || c.end(id) != 3 {
+		t.Errorf("it ends %s with %d records: %+v", v, c.end(id), report)
+	}
+}
+
+func TestALaterCutProvesASlotToARestoreToATime(t *testing.T) {
+	c := newCluster(t)
+	c.fill(c.create("s"), 3)
+	before := c.Now
+	c.Now += 1000
+	c.cut("s", 1, 3)
+	c.remove(keys.Slot("s", 1, 2))
+	if report, v := c.past(before); v != core.Broken || len(report.OfSlots) != 1 {
+		t.Errorf("it ends %s: %+v", v, report)
+	}
+}

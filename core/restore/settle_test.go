@@ -18,7 +18,7 @@ func (c *cluster) cut(star string, epoch, at uint64) {
 	var calls fanout.Calls
 	c.must(true, func(t core.Turn, _ *core.Env) core.Verdict {
 		_, v := calls.One(t, func() core.Op {
-			return core.Txn(core.Put(keys.ChainHead(star, epoch), format.ChainHead{State: format.ChainCut, Cut: at}.Encode()))
+			return core.Txn(core.Put(keys.ChainHead(star, epoch), format.ChainHead{State: format.ChainCut, Cut: at, CutAt: t.Now}.Encode()))
 		})
 		return v
 	})
