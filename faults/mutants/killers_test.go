@@ -80,7 +80,7 @@ func (c *checks) test(ctx context.Context, i int, pkg, pattern string, flags []s
 	run := "^" + strings.ReplaceAll(pattern, "/", "$/^") + "$"
 	args := append([]string{"-test.timeout=5m", "-test.run", run}, flags...)
 	cmd := Awake{binary, env}.Command(ctx, testDir(c.root, pkg), args...)
-	cmd.Env = append(cmd.Environ(), tier.Variable+"=all")
+	cmd.Env = append(cmd.Environ(), tier.Variable+"=all", "RAPID_NOFAILFILE=true") // The failures are intended.
 	out, err := cmd.CombinedOutput()
 	if err == nil || !regexp.MustCompile("--- FAIL: "+pattern+" ").Match(out) {
 		return fmt.Errorf("%s %s %w:\n%s", pkg, pattern, errSurvives, lastLines(string(out), 30))
