@@ -31,7 +31,25 @@ const (
 	release8  = novabin.Tenants
 	release9  = novabin.Workers
 	release10 = novabin.Exec
+	release11 = novabin.OwnBucket
 )
+
+// The releases whose fixtures are of nova serve. Those from the second on also have one on PostgreSQL, and those
+// from the third on one without a bucket.
+var (
+	servedReleases    = []string{release3, release4, release5, release6, release7, release8, release9, release10, release11}
+	postgresReleases  = servedReleases[1:]
+	directoryReleases = servedReleases[2:]
+)
+
+// suffixed returns the names of one kind of fixture of the releases.
+func suffixed(releases []string, kind string) []string {
+	var names []string
+	for _, release := range releases {
+		names = append(names, release+kind)
+	}
+	return names
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()

@@ -15,7 +15,7 @@
 // a loaded fleet of the last release is upgraded in each push. make soak rolls one of each release from 0.2 on
 // forward, back and forward.
 //
-// For a new release, name its commit in internal/testkit/novabin and .ci/api, add it to the lists here, add the
+// For a new release, name its commit in internal/testkit/novabin and .ci/api, add it to servedReleases, add the
 // one before it to TestRollingUpgrade, and run:
 //
 //	go test ./cmd/internal/releases -run 'TestWriteFixtures/(COMMIT|interfaces)' -write-fixtures

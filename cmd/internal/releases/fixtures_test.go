@@ -31,10 +31,7 @@ import (
 )
 
 // ofFormat3 are the fixtures of nova serve that have an etcd.
-var ofFormat3 = []string{
-	release3, release4, release5, release5 + withoutBucket, release6, release6 + withoutBucket, release7, release7 + withoutBucket,
-	release8, release8 + withoutBucket, release9, release9 + withoutBucket, release10, release10 + withoutBucket,
-}
+var ofFormat3 = slices.Concat(servedReleases, suffixed(directoryReleases, withoutBucket))
 
 // The subtests share one build of nova.
 func TestToday(t *testing.T) {
@@ -126,7 +123,7 @@ func restore(t *testing.T, nova novabin.Binary, name, dir string, m *manifest) {
 // The record is of a seed that passes. It need not fit today's machines, but it must run to its end.
 func TestAReleasedRecordIsJudged(t *testing.T) {
 	tier.Long(t)
-	for _, release := range []string{release3, release4, release5, release6, release7, release8, release9, release10} {
+	for _, release := range servedReleases {
 		t.Run(release, func(t *testing.T) { judgeRecord(t, release) })
 	}
 }

@@ -20,7 +20,7 @@ const onPostgres, dumpFile = "-postgres", "postgres.sql"
 func TestPostgresOfARelease(t *testing.T) {
 	tier.Tools(t)
 	nova := novabin.Current(t)
-	for _, release := range []string{release4, release5, release6, release7, release8, release9, release10} {
+	for _, release := range postgresReleases {
 		t.Run("opens "+release, func(t *testing.T) { t.Parallel(); testFixture(t, nova, release+onPostgres) })
 		t.Run("restores "+release, func(t *testing.T) { t.Parallel(); testRestore(t, nova, release+onPostgres) })
 	}

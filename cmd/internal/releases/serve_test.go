@@ -23,7 +23,7 @@ const backupCopy = release6 + "-copy" + withoutBucket
 // isServed reports whether a fixture is of `nova serve`. The others are of `nova dev`.
 func isServed(name string) bool {
 	commit, _, _ := strings.Cut(name, "-")
-	return slices.Contains([]string{release3, release4, release5, release6, release7, release8, release9, release10}, commit)
+	return slices.Contains(servedReleases, commit)
 }
 
 // starter starts a server on a fixture's directory.

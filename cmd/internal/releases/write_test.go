@@ -30,8 +30,7 @@ func TestWriteFixtures(t *testing.T) {
 	if !*writeFixtures {
 		t.Skip("overwrites the committed fixtures: pass -write-fixtures to regenerate them")
 	}
-	ofPostgres := []string{release4 + onPostgres, release5 + onPostgres, release6 + onPostgres, release7 + onPostgres, release8 + onPostgres, release9 + onPostgres, release10 + onPostgres}
-	for _, release := range slices.Concat([]string{release1, release2}, ofPostgres, ofFormat3) {
+	for _, release := range slices.Concat([]string{release1, release2}, suffixed(postgresReleases, onPostgres), ofFormat3) {
 		t.Run(release, func(t *testing.T) {
 			dir, m := writeDirectory(t, release)
 			pack(t, release, dir, m)

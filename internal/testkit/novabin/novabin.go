@@ -46,8 +46,11 @@ const Workers = "ad9bb49e"
 // Exec is the commit of the release that introduced --exec for workers. It has format 3.
 const Exec = "667a9859"
 
+// OwnBucket is the commit of the release that introduced one rule for the bucket of a start. It has format 3.
+const OwnBucket = "95cb9b7d"
+
 // Latest is the commit of the last release.
-const Latest = Exec
+const Latest = OwnBucket
 
 // current is the working tree's executable in Go's cache, once a test has built it.
 var current struct {
