@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write CHECKLIST.md anew")
+var rewrite = flag.Bool("rewrite", false, "write CHECKLIST.md and README's count of departures anew")
 
 // A requirement stands once, in full, above the test that holds it: in the comment of
 // a test function, or among the first lines of a golden script.
@@ -24,7 +24,7 @@ var rewrite = flag.Bool("rewrite", false, "write CHECKLIST.md anew")
 //	Spec RT3 (decision 0023): a sentence that the code keeps in another way, and why
 //	Spec R12, R14.
 //
-// The last form is for a further test that fails without them, too.
+// The last form is for a further test that covers them.
 type requirement struct {
 	id, text, decision string
 	tests              []string
@@ -143,22 +143,31 @@ func (c checklist) read(t *testing.T) {
 	}
 }
 
-// departures is the heading of the table in docs/internals/findings.md that says where Nova differs.
+// departures is the heading of the tables in docs/internals/findings.md that say where Nova differs.
 const departures = "\n## Departures\n"
 
 // departureRow has the requirements, their sentence, what Nova does, the reason, and the tests.
 var departureRow = regexp.MustCompile(`^\| ([A-Z]+[0-9]+(?:, [A-Z]+[0-9]+)*): [^|]+ \| [^|]+ \| [^|]+ \| ([^|]+) \|$`)
 
-// markDepartures marks the requirements that the table of departures names, and adds its tests to
-// theirs. It returns the faults of the table.
-func (c checklist) markDepartures(findings string) (faults []string) {
+// departureRows returns the rows of all tables under the heading of the departures.
+func departureRows(findings string) (rows []string) {
 	_, section, _ := strings.Cut(findings, departures)
-	_, table, found := strings.Cut(section, "---|\n")
-	if !found {
+	section, _, _ = strings.Cut(section, "\n## ")
+	for _, table := range strings.Split(section, "---|\n")[1:] {
+		table, _, _ = strings.Cut(table, "\n\n")
+		rows = append(rows, strings.Split(strings.TrimSpace(table), "\n")...)
+	}
+	return rows
+}
+
+// markDepartures marks the requirements that the tables of departures name, and adds their tests to
+// those of the requirements. It returns the faults of the tables.
+func (c checklist) markDepartures(findings string) (faults []string) {
+	rows := departureRows(findings)
+	if len(rows) == 0 {
 		return []string{"docs/internals/findings.md has no table of departures"}
 	}
-	table, _, _ = strings.Cut(table, "\n\n")
-	for row := range strings.SplitSeq(table, "\n") {
+	for _, row := range rows {
 		m := departureRow.FindStringSubmatch(row)
 		if m == nil {
 			faults = append(faults, fmt.Sprintf("the departure %q needs four cells: \"R1, R2: sentence\", Nova, reason and test", row))
@@ -212,11 +221,12 @@ func (c checklist) faults() (out []string) {
 
 const preamble = `# Checklist
 
-Every requirement and the tests that fail without it. ` + "`make checklist`" + ` writes this page from
+Every requirement and the tests that cover it. ` + "`make checklist`" + ` writes this page from
 the comments of the tests. The [glossary](docs/reference/words.md) explains the terms.
+The sections up to "What is not a duty" restate the specification. The later ones are Nova's own.
 
 Each row says what Nova does. It is marked as a **departure** if the specification says something else,
-or if Nova makes exceptions. [One table](docs/internals/findings.md#departures) has the specification's
+or if Nova makes exceptions. [The findings](docs/internals/findings.md#departures) have the specification's
 sentence, the difference and its reason.
 
 `
