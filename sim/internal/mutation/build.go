@@ -64,7 +64,7 @@ func build(ctx context.Context, root, scratch string, sources map[string]string,
 		return "", err
 	}
 	for _, m := range drawn {
-		texts[m.file] = coreTarget.blend(m.file, sources[m.file], drawn)
+		texts[m.file] = blend(m.file, sources[m.file], drawn)
 	}
 	// Amend changes a transaction that exists, so the filter of core.Txn does not see its writes.
 	const amendFile, amended = "core/backup/changes.go", "slices.Concat(txn, copies, stamp())"

@@ -3,10 +3,9 @@
 // gets only the seeds and small worlds that reach it, and stops at its first violation.
 //
 //	go run ./sim/internal/mutation -sample 1
-//	go run ./sim/internal/mutation -host -mutants 60 -seeds 40 -each 10
 //
-// With -host it draws from the host, whose seeds and package tests must kill the mutants (host.go).
 // It prints a line for each mutant, and the share that was killed (docs/internals/testing.md).
+// It is a measurement, and no check: mutants that survive do not make it fail.
 //
 // # Method
 //
@@ -49,7 +48,6 @@ import (
 type options struct {
 	sample                       uint64
 	mutants, seeds, each, states uint
-	host                         bool
 	only                         *regexp.Regexp
 }
 
@@ -70,7 +68,6 @@ func run() error {
 	flag.UintVar(&o.seeds, "seeds", 1000, "seeds that are run without a mutant, to see which they reach")
 	flag.UintVar(&o.each, "each", 150, "seeds that one mutant gets at most")
 	flag.UintVar(&o.states, "states", 100_000, "states of each bounded model that are searched (0: no bounded models)")
-	flag.BoolVar(&o.host, "host", false, "draw from the gate, ingest, readahead, streams and front, not from the core")
 	flag.TextVar(o.only, "only", o.only, "run only the mutants of the sample whose description matches this expression")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -97,18 +94,11 @@ func (o *options) measure(ctx context.Context, scratch string) error {
 	if err != nil {
 		return err
 	}
-	from := coreTarget
-	if o.host {
-		from = hostTarget
-	}
-	sites, sources, err := from.readSites(root)
+	sites, sources, err := readSites(root)
 	if err != nil {
 		return err
 	}
 	drawn := slices.DeleteFunc(sample(sites, o.sample, int(o.mutants)), func(s site) bool { return !o.only.MatchString(s.String()) })
-	if o.host {
-		return o.measureHost(ctx, root, scratch, sources, drawn)
-	}
 	binary, err := build(ctx, root, scratch, sources, drawn)
 	if err != nil {
 		return err

@@ -10,18 +10,18 @@ func TestBlendNestsMutants(t *testing.T) {
 	const want = "package duty; import mutated \"nova/core\"\nfunc f() { x := 1; if (mutated.MutantBound(1, x < 2, x<=2)) != mutated.Mutant(0) { " +
 		"if !mutated.Mutant(2) { w = mutated.MutantWrite(3, core.If(v)) } } }"
 	sites, err := sitesOf(file, src)
-	if got := coreTarget.blend(file, src, sites); err != nil || got != want {
+	if got := blend(file, src, sites); err != nil || got != want {
 		t.Errorf("%v\n got %s\nwant %s", err, got, want)
 	}
 }
 
 func TestEverySiteOfTheCoreBlends(t *testing.T) {
-	sites, sources, err := coreTarget.readSites("../../..")
+	sites, sources, err := readSites("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for file, src := range sources {
-		if _, err := sitesOf(file, coreTarget.blend(file, src, sites)); err != nil {
+		if _, err := sitesOf(file, blend(file, src, sites)); err != nil {
 			t.Error(err)
 		}
 	}

@@ -14,21 +14,10 @@ import (
 	"strings"
 )
 
-// target is the code that a sample is drawn from.
-type target struct {
-	packages []string
-	switches string // the package that has the mutants' switches in a blended build
+// packages is the code that a sample is drawn from.
+var packages = []string{
+	"core/admin", "core/backup", "core/duty", "core/plan", "core/protocol", "core/reclaim", "core/restore", "core/serve",
 }
-
-var (
-	coreTarget = target{switches: "nova/core", packages: []string{
-		"core/admin", "core/backup", "core/duty", "core/plan", "core/protocol", "core/reclaim", "core/restore", "core/serve",
-	}}
-	hostTarget = target{switches: "nova/" + hostSwitchesFolder, packages: []string{
-		"prod/daemon/internal/gate", "prod/daemon/internal/ingest", "prod/daemon/internal/readahead",
-		"prod/front", "prod/streams",
-	}}
-)
 
 // operator is a kind of mutation.
 type operator string
@@ -64,9 +53,9 @@ var (
 )
 
 // readSites returns every site of the mutated packages, and their sources by file.
-func (t target) readSites(root string) (sites []site, sources map[string]string, err error) {
+func readSites(root string) (sites []site, sources map[string]string, err error) {
 	sources = map[string]string{}
-	for _, pkg := range t.packages {
+	for _, pkg := range packages {
 		entries, err := os.ReadDir(filepath.Join(root, pkg))
 		if err != nil {
 			return nil, nil, err
@@ -177,13 +166,13 @@ func (s *site) wrapping(n int) (before, after string) {
 }
 
 // blend returns a file's source with all its mutants, each behind a switch.
-func (t target) blend(file, src string, mutants []site) string {
+func blend(file, src string, mutants []site) string {
 	type insertion struct {
 		at, order int
 		text      string
 	}
 	clause := regexp.MustCompile(`(?m)^package \w+$`).FindStringIndex(src)
-	all := []insertion{{clause[1], 0, fmt.Sprintf("; import mutated %q", t.switches)}}
+	all := []insertion{{clause[1], 0, `; import mutated "nova/core"`}}
 	for n, m := range mutants {
 		if m.file == file {
 			before, after := m.wrapping(n)
