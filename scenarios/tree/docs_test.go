@@ -108,7 +108,8 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 	}
 	for _, page := range pagesOf(t, os.DirFS("docs")) {
 		hasOwnIndex := path.Dir(page) == "alerts" || path.Dir(page) == "decisions"
-		if page != "README.md" && !hasOwnIndex && !strings.Contains(string(index), "]("+page+")") {
+		leadsToTheIndex := page == "README.md" || page == "operate.md" // Released programs name the second.
+		if !leadsToTheIndex && !hasOwnIndex && !strings.Contains(string(index), "]("+page+")") {
 			t.Errorf("docs/README.md has no link to %s", page)
 		}
 	}
