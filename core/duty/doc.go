@@ -1,4 +1,4 @@
-// Package duty is the auditor: its eight duties, one file each, and the drains. A drain reads the
+// Package duty is the auditor: its eight duties, and the drains. A drain reads the
 // markers of one queue, and runs the queue's duty for each.
 //
 // A duty is a machine for one marker. Step gets the marker as the drain has read it (Due). When the
