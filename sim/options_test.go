@@ -60,6 +60,18 @@ func TestMostSeedsRunAsANewCluster(t *testing.T) {
 	}
 }
 
+func TestOverAThirdOfTheSeedsWithRestoresHaveOneBucket(t *testing.T) {
+	n := 0
+	for seed := range uint64(1000) {
+		if s := sim.New(sim.Config{Seed: seed, Restores: true}); len(s.World.Buckets()) == 1 {
+			n++
+		}
+	}
+	if n < 350 || n > 500 {
+		t.Errorf("%d of 1000 seeds have one bucket, want 350 to 500", n)
+	}
+}
+
 // A run without records can lose none.
 func TestMostSeedsAcknowledgeRecords(t *testing.T) {
 	tier.Long(t)

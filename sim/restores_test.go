@@ -18,7 +18,7 @@ func TestRestoresViolateNothing(t *testing.T) {
 			t.Errorf("%s\n%s", r.Breach, r.Again())
 		}
 	}
-	if c := sum.Restores; c.Restored <= c.Runs || c.WithOldProcesses == 0 || c.Trials == 0 || c.Accepted == 0 || c.Refused == 0 || c.Outrun == 0 || c.LateAcks == 0 || c.Proven == 0 {
+	if c := sum.Restores; c.Restored <= c.Runs || c.WithOldProcesses == 0 || c.Trials == 0 || c.Accepted == 0 || c.Refused == 0 || c.Outrun == 0 || c.LateAcks == 0 || c.Proven == 0 || c.OneBucket == 0 {
 		t.Errorf("%d runs had %s: want some of each, and more restores than runs", c.Runs, c)
 	}
 }

@@ -48,7 +48,7 @@ func (f *Findings) SeemsDamaged(object string) bool { return f.garbled[object] >
 
 // PutFormat returns the write of the cluster's row with a format.
 func PutFormat(s *sim.Sim, v format.Version) core.Write {
-	cluster := format.Membership{Cluster: format.Cluster{ID: "sim"}, Stores: slices.Concat(s.Stores.ByClass[:]...),
+	cluster := format.Membership{Cluster: format.Cluster{ID: "sim"}, Stores: slices.Compact(slices.Concat(s.Stores.ByClass[:]...)),
 		Agreement: format.AgreementOf(&s.Dials), Upgrade: format.Upgrade{To: v}}
 	return core.Put(keys.ClusterKey, cluster.Encode())
 }

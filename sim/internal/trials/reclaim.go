@@ -82,6 +82,9 @@ func (t *trial) addLeak() leak {
 	l := leak{Obj: core.Obj{Store: t.home().Name, Key: o.key}}
 	l.name, _ = keys.ParseSettled(o.key)
 	l.garbage = !slices.ContainsFunc(o.places, func(p checks.Place) bool { return p.InSlot() })
+	if kind == 2 && t.sim.Options.OneBucket { // No object can be outside the home.
+		kind++
+	}
 	held := kind != 0 && t.oneIn(3)
 	if held {
 		t.note("a restore keeps it for good")

@@ -40,6 +40,9 @@ type repair struct {
 
 // repair runs a repair under faults, and then another without.
 func (all *Trials) repair(t *trial) {
+	if t.sim.Options.OneBucket { // No object can be outside the home.
+		return
+	}
 	r := &repair{trial: t, order: admin.RepairOrder{Stores: t.env.Stores.ByClass[core.Standard], DryRun: t.oneIn(6), Keep: t.oneIn(8)}}
 	r.order.Check = r.order.DryRun && !t.oneIn(3)
 	t.note(fmt.Sprintf("the order is %+v", r.order))

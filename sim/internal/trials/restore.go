@@ -147,7 +147,11 @@ func (r *restoring) obstruct() {
 			}
 		}
 	}
-	switch r.random.IntN(16) {
+	kind := r.random.IntN(16)
+	if (kind == 1 || kind == 5) && r.sim.Options.OneBucket { // It cannot spare a bucket.
+		kind--
+	}
+	switch kind {
 	case 0:
 		r.order.Quick = false
 	case 1:

@@ -20,7 +20,8 @@ import (
 func (t *trial) addChain() *protocol.Chain {
 	class := core.Class(t.random.IntN(core.Classes))
 	c := &protocol.Chain{Star: "trial", Epoch: 1 << 20}
-	c.Const = format.ChainConst{Class: class, Pipeline: uint32(t.env.Dials.Pipeline), Stores: t.env.Stores.ByClass[class][:1+t.random.IntN(3)]}
+	stores := t.env.Stores.ByClass[class]
+	c.Const = format.ChainConst{Class: class, Pipeline: uint32(t.env.Dials.Pipeline), Stores: stores[:1+t.random.IntN(len(stores))]}
 	t.note(fmt.Sprintf("the chain is %+v", c.Const))
 	t.put(keys.ChainConst(c.Star, c.Epoch), c.Const.Encode())
 	t.put(keys.ChainHead(c.Star, c.Epoch), format.ChainHead{State: format.ChainOpen}.Encode())
