@@ -25,7 +25,7 @@ type Batch struct {
 	Slots []SlotFooter
 	Claim core.Version // of the settler; Rev 0: the chain's own star absorbs, and holds no claim
 	// Restoring means that the writer records are those of a backup, which may lack the claims of
-	// streams. A stream whose next record is in the batch moves to the batch's chain.
+	// streams. A stream moves to the batch's chain if the batch begins with its next record.
 	Restoring bool
 	Dropped   []uint64 // streams whose chunks a restore leaves without refs
 	// AfterLoss means that a person has accepted the loss of a slot of the chain. Records that are

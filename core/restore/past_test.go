@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/tier"
 	"nova/sim/world"
 )
 
@@ -85,5 +86,92 @@ func TestALaterCutProvesASlotToARestoreToATime(t *testing.T) {
 	c.remove(keys.Slot("s", 1, 2))
 	if report, v := c.past(before); v != core.Broken || len(report.OfSlots) != 1 {
 		t.Errorf("it ends %s: %+v", v, report)
+	}
+}
+
+// A star whose clock is an hour ahead writes some slots, and then three with right dates.
+func TestARestoreToATimeReportsAClockThatWasAhead(t *testing.T) {
+	tier.Long(t)
+	for _, test := range []struct {
+		ahead    uint64 // slots
+		reported bool
+	}{{1, true}, {100, true}, {slotsAfterEnd, true}, {2 * slotsAfterEnd, false}} {
+		c := newCluster(t)
+		id := c.create("s")
+		c.fill(id, 0)
+		c.Now += hour
+		c.putSlots("s", 1, 0, 0, test.ahead, id)
+		c.Now -= hour
+		c.putSlots("s", 1, test.ahead, test.ahead, 3, id)
+		c.Meta = world.Meta{}
+		report, v := c.restore(Order{Until: c.Now, AcceptLoss: true})
+		if got := len(report.OfSlots) == 1 && report.OfSlots[0].Slot == 0; v != core.Done || got != test.reported {
+			t.Errorf("with %d slots ahead it ends %s with %d records: %+v", test.ahead, v, c.end(id), report)
+		}
+	}
+}
+
+const hour = core.Ms(3_600_000)
+
+// The first slot is dated after the time. Only a later slot or a cut from over a skew before it shows a wrong clock.
+func TestARestoreToATimeAllowsClocksToDifferByTheSkew(t *testing.T) {
+	for name, follow := range map[string]func(*cluster, uint64){
+		"a slot": func(c *cluster, id uint64) { c.putSlots("s", 1, 1, 1, 1, id) },
+		"a cut":  func(c *cluster, _ uint64) { c.Now--; c.cut("s", 1, 1) }, // It takes a millisecond.
+	} {
+		for _, beyondSkew := range []core.Ms{0, 1} {
+			c := newCluster(t)
+			id := c.create("s")
+			c.fill(id, 0)
+			until := c.Now
+			c.Now += hour
+			c.putSlots("s", 1, 0, 0, 1, id)
+			c.Now -= c.Dials.Skew + beyondSkew
+			follow(c, id)
+			if report, _ := c.past(until); len(report.Losses) != int(beyondSkew) || c.end(id) != 0 {
+				t.Errorf("%s from %d ms beyond the skew gives %d records: %+v", name, beyondSkew, c.end(id), report)
+			}
+		}
+	}
+}
+
+// Records within the skew of the time may be those of a stream that was created just after it.
+func TestARestoreToATimeReportsRecordsWithoutTheirStream(t *testing.T) {
+	for name, create := range map[string]func(*cluster) uint64{
+		"lost": func(c *cluster) uint64 {
+			id := c.create("s")
+			c.remove(c.newestLog())
+			return id
+		},
+		"dated ahead": func(c *cluster) uint64 {
+			c.Now += hour
+			id := c.create("s")
+			c.Now -= hour
+			return id
+		},
+	} {
+		for _, beyondSkew := range []core.Ms{0, 1} {
+			c := newCluster(t)
+			c.fill(create(c), 2)
+			if report, _ := c.past(c.Now + c.Dials.Skew + beyondSkew); len(report.Losses) != int(beyondSkew) {
+				t.Errorf("a creation that is %s, with records from %d ms beyond the skew: %+v", name, beyondSkew, report)
+			}
+		}
+	}
+}
+
+// The log lacks the first chain's cut, so the second chain is tried first. It absorbs one stream, meets a gap of
+// the other, and later returns to that batch.
+func TestARestoreToATimeNeedsNoLoggedCut(t *testing.T) {
+	c := newCluster(t)
+	early, late := c.create("early"), c.create("late")
+	c.Dials.StreamsPerTxn = 1
+	c.fillChain("third", 1, 1, 1, early)
+	c.fillChain("first", 2, 0, 1, late)
+	c.fillChain("second", 3, 0, 0)
+	c.putSlotOf("second", 3, 0, format.Chunk{Stream: early}, format.Chunk{Stream: late, First: 1})
+	c.cut("second", 3, 1)
+	if report, v := c.past(c.Now); v != core.Done || c.end(early) != 2 || c.end(late) != 2 {
+		t.Errorf("it ends %s with %d and %d records: %+v", v, c.end(early), c.end(late), report)
 	}
 }

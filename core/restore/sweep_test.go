@@ -63,3 +63,28 @@ func TestTheSweepKeepsWhatMayBeTheOnlyCopy(t *testing.T) {
 		}
 	}
 }
+
+// A backup that lands after a restore has chosen another names objects that the restore has orphaned.
+func TestTheSweepWaitsWhileABackupFromBeforeTheRestoreIsKept(t *testing.T) {
+	c := newCluster(t)
+	rewritten, _ := format.EncodeTail(format.SettledObject, 0, nil)
+	object := core.Obj{Store: "a", Key: keys.Settled{Bucket: "b", Stream: 1, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 1000}).Key()}
+	c.PutObject(object, rewritten)
+	restoredAt := c.Now
+	c.Must(core.Txn(core.Put(keys.Restored(2), format.Restored{Generation: 1, Rev: 1, At: restoredAt}.Encode())))
+	c.Generation, c.Now = 2, c.Now+c.Dials.OrphanGrace
+	for _, step := range []struct {
+		floor core.Floor
+		stays bool
+	}{
+		{core.Floor{}, true},
+		{core.Floor{Rev: 1, Before: restoredAt}, true},
+		{core.Floor{Rev: 1, Before: restoredAt + 1}, false},
+	} {
+		c.floor = step.floor
+		c.runFor(c.Dials.BackupEvery, new(Sweep).Step)
+		if got := c.HasObject(object); got != step.stays {
+			t.Errorf("under the floor %+v the object stays: %t", step.floor, got)
+		}
+	}
+}

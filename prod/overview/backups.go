@@ -172,13 +172,19 @@ func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settle
 		}
 		e.tell(restored.At, "the metastore was restored from a backup that is older than the object. Its records are read from where they were then")
 		e.watched("marker", r.Key, restored.At, 0)
-		if at := restored.At + o.Dials.OrphanGrace; i < restore.Held(rows) {
+		if i < restore.Held(rows) {
 			e.is("left over from before a restore: it may hold lost records, and stays until you delete it")
 			e.tell(0, "%s has it deleted if other settled objects have all its records", o.Spell.Command("nova reclaim"))
-		} else {
-			e.is("left over from before a restore: it goes %s, unless it is the only copy of live records", When(at, daemon.WallClock()))
-			e.goes(at)
+			return true, nil
 		}
+		_, all, err := o.backups(ctx)
+		if err != nil {
+			return false, err
+		}
+		// The sweep waits until the backups from before the restore have left the undo window.
+		at := max(restored.At+o.Dials.OrphanGrace, all.Gone(restored.At+o.Dials.ReadGrace, 0).At)
+		e.is("left over from before a restore: it goes %s, unless it is the only copy of live records", When(at, daemon.WallClock()))
+		e.goes(at)
 		return true, nil
 	}
 	return false, nil

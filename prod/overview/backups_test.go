@@ -84,6 +84,20 @@ func testWhyAnObjectIsLeftOverFromBeforeARestore(t *testing.T) {
 			t.Errorf("no %q (%v):\n%s", want, err, text(&e))
 		}
 	}
+	const minute = core.Ms(60_000)
+	now := daemon.WallClock()
+	b.put(core.Put(keys.Restored(2), format.Restored{Generation: 1, Rev: 8, At: now}.Encode()))
+	o.Dials.OrphanGrace = 60 * minute
+	for _, window := range []core.Ms{10 * minute, 600 * minute} {
+		o.Dials.ReadGrace = window
+		e, err := o.Why(b.ctx, object)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := core.Ms(e.Life.Lives[0].To) - now; got < max(window, o.Dials.OrphanGrace) {
+			t.Errorf("with an undo window of %d ms the object goes after %d ms:\n%s", window, got, text(&e))
+		}
+	}
 }
 
 func TestStatusReportsATaskThatKeepsFailing(t *testing.T) {

@@ -62,19 +62,36 @@ func (e *evidence) isAbsorbed() bool {
 	return err == nil && e.slot < head.Checkpoint
 }
 
-// hasRef reports whether the backup was taken during the lost slot's absorb, and has a ref to it already.
-// A restore reports the slot and leaves the ref, which the duties then treat like that of an absorbed slot.
-func (e *evidence) hasRef() bool {
+// refStore returns a store in which the backup names the lost slot, or "". It does if it was taken during the
+// slot's absorb. A restore reports the slot and leaves the ref, which the duties treat like that of an absorbed slot.
+func (e *evidence) refStore() core.Store {
 	for key, val := range e.backedUp {
 		if _, _, err := keys.ParseRef(key); err != nil {
 			continue
 		}
 		ref, _ := format.DecodeRef(val) // Package law reports rows that do not decode.
 		if ref.Star == e.star && ref.Epoch == e.epoch && slices.ContainsFunc(ref.Spans, func(s format.Span) bool { return s.Slot == e.slot }) {
-			return true
+			return ref.Stores[0]
 		}
 	}
-	return false
+	return ""
+}
+
+// droppedBy returns the chunks of the replicas that are left above the cuts in a log object.
+func droppedBy(w *world.World, logObject *world.Object) (dropped []format.Chunk) {
+	for _, change := range changesIn(logObject) {
+		star, epoch, part, _ := keys.ParseChain(change.Key) // Other rows have no part.
+		head, err := format.DecodeChainHead(change.Val)
+		if part != keys.PartHead || err != nil || head.State == format.ChainOpen {
+			continue
+		}
+		for _, s := range datedSlots(w) {
+			if s.chain == keys.ChainPrefix(star, epoch) && s.Key >= keys.Slot(star, epoch, head.Cut) {
+				dropped = append(dropped, s.chunks...)
+			}
+		}
+	}
+	return dropped
 }
 
 // laterSlots returns the replicas of the slots that follow the lost one in its chain.
@@ -114,9 +131,12 @@ func (e *evidence) provesSlot(shards int) bool {
 func (c *Cluster) judgeLoss(w *world.World, e *evidence, report *restore.Report, when string) {
 	c.Count.Restores.Lossy++
 	var gone []*world.Object
+	var dropped []format.Chunk // They may take the place of acknowledged records, if the report names their stream.
 	switch {
 	case e.star == "":
 		c.judgeLostCreations(e, report, when)
+		dropped = droppedBy(e.buckets, e.lost)
+		c.Count.Restores.LostCuts += int64(min(len(dropped), 1))
 	case e.provesSlot(c.Dials.Shards):
 		c.Count.Restores.Proven++
 		gone = []*world.Object{e.lost}
@@ -126,11 +146,15 @@ func (c *Cluster) judgeLoss(w *world.World, e *evidence, report *restore.Report,
 	default: // The chain seems to end before the slot.
 		gone = append(e.laterSlots(), e.lost)
 	}
-	if !e.hasRef() { // That ref has no bytes, whatever a restore does.
-		c.judge.JudgePast(w, slices.DeleteFunc(c.ackedChunks(), func(a *checks.Chunk) bool {
-			return isInAny(gone, a) && !isSilentGap(&w.Meta, a, report)
-		}), when)
+	if store := e.refStore(); store != "" { // The backup's refs to the slot have no bytes, whatever a restore does.
+		w.PutObject(store, e.lost.Key, e.lost.Body, e.lost.Born)
 	}
+	c.judge.JudgePast(w, slices.DeleteFunc(c.ackedChunks(), func(a *checks.Chunk) bool {
+		isReported := namesStream(report, &w.Meta, a.Stream)
+		isLast := a.First >= writerOf(&w.Meta, a.Stream).End
+		mayBeReplaced := slices.ContainsFunc(dropped, func(x format.Chunk) bool { return x.Stream == a.Stream && x.First <= a.First })
+		return (isInAny(gone, a) && (isLast || isReported)) || (mayBeReplaced && isReported)
+	}), when)
 	c.judgeStreamsAfterLoss(w, e, when)
 }
 
@@ -140,14 +164,11 @@ func isInAny(slots []*world.Object, a *checks.Chunk) bool {
 	})
 }
 
-// isSilentGap reports whether a stream goes on after a lost chunk, and the report does not name the stream.
-func isSilentGap(m *world.Meta, a *checks.Chunk, report *restore.Report) bool {
-	row, _ := m.Lookup(keys.Writer(a.Stream))
-	writer, _ := format.DecodeWriter(row.Val) // An absent row is a stream without records.
-	row, _ = m.Lookup(keys.Stream(a.Stream))
-	stream, _ := format.DecodeStream(row.Val)
-	return a.First < writer.End &&
-		!slices.ContainsFunc(report.OfStreams, func(l restore.StreamLoss) bool { return l.Basin == stream.Bucket && l.Stream == stream.Name })
+// namesStream reports whether a report has a loss of a stream.
+func namesStream(report *restore.Report, m *world.Meta, id uint64) bool {
+	row, _ := m.Lookup(keys.Stream(id))
+	stream, _ := format.DecodeStream(row.Val) // No loss has the empty name of an absent row.
+	return slices.ContainsFunc(report.OfStreams, func(l restore.StreamLoss) bool { return l.Basin == stream.Bucket && l.Stream == stream.Name })
 }
 
 // judgeStreamsAfterLoss judges which streams exist, because JudgePast sees only the live ones. A stream may

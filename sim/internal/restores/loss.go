@@ -56,6 +56,9 @@ func (c *Cluster) followLosses(change *world.Change) {
 	case noManifest == nil && change.Key > t.manifest && t.uncovered != nil:
 		random := rand.New(rand.NewPCG(uint64(c.Now()), uint64(c.Count.Effects)))
 		c.tryLoss(change, t.uncovered[random.IntN(len(t.uncovered))], c.Options.LossyRestores)
+		if i := slices.IndexFunc(t.otherLogs, func(o *world.Object) bool { return droppedBy(c.World, o) != nil }); i >= 0 {
+			c.tryLoss(change, t.otherLogs[i], false) // Few cuts drop a replica, so chance would seldom choose one.
+		}
 		ofStreams := slices.DeleteFunc(slices.Clone(t.otherLogs), func(o *world.Object) bool { return c.streamsWithRecords(o, 0) == nil })
 		if len(ofStreams) > 0 && random.IntN(2) == 0 {
 			t.otherLogs = ofStreams

@@ -62,12 +62,17 @@ func (c *Cluster) tryPast(manifest *world.Change, b keys.Backup) {
 	c.Count.Restores.Past++
 	when := fmt.Sprintf("a restore to the time %d before %s", p.until, manifest.Key)
 	order := c.order()
-	order.Until = p.until
+	order.Until, order.AcceptLoss = p.until, true // judgeLosses decides.
+	misdated := w.Clone()
 	switch report, v := c.restoreAlone(w, order); {
 	case report.Why == restore.Outside && report.Backup.Began <= p.until: // The oldest backup was slow.
 	case v != core.Done || report.Damaged != nil:
 		c.BreakLaw(law.Acked, "%s fails while %s: %s %v %v", when, report.Phase, report.Why, report.Losses, report.Damaged)
 	default:
+		if !c.chunks.HasLosses() {
+			c.judgeLosses(w, &p, &report, when)
+			c.tryClockAhead(misdated, &p, order, report.Backup)
+		}
 		c.judge.JudgePast(w, p.acked, when)
 		for i := range p.before {
 			if why := p.wrong(&w.Meta, i, c.streams[i]); why != "" {
@@ -87,8 +92,7 @@ func (p *past) wrong(m *world.Meta, i int, now *Stream) string {
 			s.trimAsked = max(s.trimAsked, command.to)
 		}
 	}
-	row, _ := m.Lookup(keys.Writer(s.id))
-	writer, _ := format.DecodeWriter(row.Val) // An absent row is a stream without records.
+	writer := writerOf(m, s.id)
 	live, _ := checks.StreamState(m, s.id)
 	if live && slices.ContainsFunc(p.acked, func(c *checks.Chunk) bool { return c.Stream == s.id && c.First >= writer.End }) {
 		return fmt.Sprintf("ends at %d, before acknowledged records", writer.End)
@@ -97,6 +101,13 @@ func (p *past) wrong(m *world.Meta, i int, now *Stream) string {
 		return fmt.Sprintf("has a record of the time %d", writer.Newest)
 	}
 	return s.wrong(m)
+}
+
+// writerOf returns a stream's writer record. An absent row is a stream without records.
+func writerOf(m *world.Meta, id uint64) format.Writer {
+	row, _ := m.Lookup(keys.Writer(id))
+	writer, _ := format.DecodeWriter(row.Val) // Package law reports rows that do not decode.
+	return writer
 }
 
 // leaveOldest removes the manifests that are newer than the oldest backup of the undo window, and returns that.

@@ -123,6 +123,17 @@ func (c *Cluster) judgePrune(change *world.Change) {
 	}
 }
 
+// judgeSwept holds that the sweep deletes an object only when no backup of its generation, or of an earlier
+// one, is kept. A restore may have skipped a backup that names the object, and a recovery may use that.
+func (g *gate) judgeSwept(key string) {
+	c := g.cluster
+	object, _ := keys.ParseSettled(key) // The sweep has parsed it.
+	kept := c.backups(c.World).Recoverable(g.proc.Env.Generation, c.Dials.ReadGrace)
+	if n := len(kept); n > 0 && kept[n-1].Generation <= object.Inc.Generation {
+		c.BreakLaw(law.Bytes, "%s sweeps %s, and %s is still kept", g.proc.Name, key, kept[n-1].Manifest())
+	}
+}
+
 // judgeManifest holds that a store refuses every snapshot from before a backup once it is sent the manifest,
 // which may land at any later time. The log does that for a backup that has stamped.
 func (g *gate) judgeManifest(op *core.Op) {

@@ -26,8 +26,8 @@ type orphan struct {
 // watches an unfinished upload to that key.
 func (t *trial) sweep() {
 	o, row := t.addOrphan(), keys.Restored(2)
-	t.env.Generation = 2
-	t.env.Dials.DeleteBatch += t.home().Len() / 8 // A few pages are enough.
+	t.env.Generation, t.env.Dials.BackupEvery = 2, 0 // A trial has no floor.
+	t.env.Dials.DeleteBatch += t.home().Len() / 8    // A few pages are enough.
 	t.dropRows("auditor/")
 	t.put(keys.Auditor(t.env.Process), "")
 	t.put(row, format.Restored{Generation: 1, Rev: backupRev, At: 1}.Encode())
