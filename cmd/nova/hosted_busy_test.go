@@ -17,12 +17,16 @@ import (
 // Requests of one kind differ only in numbers and random names. Those of probes fail only for one command.
 func TestCommandsSurviveA503ToEachKindOfRequest(t *testing.T) {
 	tier.Computing(t)
-	failEachRequest(t, false)
+	failEachRequest(t, false, slowDown)
 }
 
 func TestCommandsSurviveA503ToEachRequest(t *testing.T) {
 	tier.Soak(t)
-	failEachRequest(t, true)
+	failEachRequest(t, true, slowDown)
+}
+
+func slowDown(w http.ResponseWriter) {
+	http.Error(w, "<Error><Code>SlowDown</Code></Error>", http.StatusServiceUnavailable)
 }
 
 func running(line string) func(*simulated) error {
@@ -89,7 +93,7 @@ func finalCommands() map[string]func(*simulated) {
 }
 
 // failEachRequest repeats each command, and fails another of its requests each time, until none is left.
-func failEachRequest(t *testing.T, every bool) {
+func failEachRequest(t *testing.T, every bool, fail func(http.ResponseWriter)) {
 	for name, command := range storeCommands() {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, oneBucket, func(c *simulated) {
@@ -99,7 +103,7 @@ func failEachRequest(t *testing.T, every bool) {
 					c.start("auditor")
 					c.awaitStatus("(?m)^HEALTHY")
 				}
-				b := &busyOnce{every: every, probes: name == "star", failed: map[string]int{}}
+				b := &busyOnce{fail: fail, every: every, probes: name == "star", failed: map[string]int{}}
 				for more := true; more; {
 					more = b.run(c, command)
 				}
@@ -111,7 +115,7 @@ func failEachRequest(t *testing.T, every bool) {
 func TestFinalCommandsSurviveA503ToEachKindOfRequest(t *testing.T) {
 	tier.Soak(t)
 	for line, prepare := range finalCommands() {
-		b := &busyOnce{failed: map[string]int{}}
+		b := &busyOnce{fail: slowDown, failed: map[string]int{}}
 		for more := true; more && !t.Failed(); {
 			more = false
 			t.Run(line, func(t *testing.T) { // It waits for the parallel test within.
@@ -130,8 +134,9 @@ func TestFinalCommandsSurviveA503ToEachKindOfRequest(t *testing.T) {
 // commandsKey tells a command's requests from those of the running processes.
 const commandsKey = "commands"
 
-// busyOnce answers 503 to the first request of a run that no earlier run has had fail.
+// busyOnce fails the first request of a run that no earlier run has had fail.
 type busyOnce struct {
+	fail   func(http.ResponseWriter)
 	every  bool // otherwise only the first request of each kind fails
 	probes bool // that includes the requests of probes and conformance cases
 
@@ -149,7 +154,7 @@ func (b *busyOnce) run(c *simulated, command func(*simulated) error) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err != nil {
-		c.Errorf("after a 503 to %s: %v", b.hit, err)
+		c.Errorf("after a failure of %s: %v", b.hit, err)
 	} else if len(b.failed) == 0 {
 		c.Error("the command sends no request")
 	}
@@ -196,6 +201,6 @@ func (b *busyOnce) answer(w http.ResponseWriter, r *http.Request) bool {
 	}
 	b.failed[kind]++
 	b.hit = fmt.Sprintf("number %d of %s", b.sent[kind], kind)
-	http.Error(w, "<Error><Code>SlowDown</Code></Error>", http.StatusServiceUnavailable)
+	b.fail(w)
 	return true
 }

@@ -3,6 +3,7 @@ package provider
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"strconv"
 	"strings"
 )
@@ -33,10 +34,16 @@ type Content struct {
 	Size int64 // of the object; -1: the answer does not say
 }
 
-// ContentOf reads an answer's Content-Length and Content-Range. It closes the body if it fails.
-func ContentOf(body io.ReadCloser, length int64, contentRange string) (Content, error) {
-	if contentRange == "" {
-		return Content{Body: body, Size: length}, nil
+// ContentOf reads the successful answer to a Read. It closes the body if it fails.
+func ContentOf(answer *http.Response, r Read, objects *Habit) (Content, error) {
+	body, contentRange := answer.Body, answer.Header.Get("Content-Range")
+	// Only the cluster's object is read fresh. Its reader judges the bytes, and so recognizes a wrong server.
+	if err := objects.CheckObject(answer.Header); err != nil && !r.Fresh {
+		_ = body.Close()
+		return Content{}, err
+	}
+	if contentRange == "" && answer.StatusCode == http.StatusOK {
+		return Content{Body: body, Size: answer.ContentLength}, nil
 	}
 	off, size, err := ParseRange(contentRange)
 	if err == nil {

@@ -1,7 +1,8 @@
 // Package provider is the interface between prod/s3store and the protocols of object stores: S3,
 // Google Cloud Storage and Azure Blob Storage.
 //
-// A Bucket builds requests and reads their answers. It sends nothing twice, and owns no connection.
+// A Bucket builds requests and reads their answers. It sends nothing twice, and owns no connection. It
+// returns an error for a success that is empty, cut short or lacks a field that its result depends on.
 // The proof of each connection, retries, the clock, the request counts and the probe are above it.
 package provider
 
@@ -110,6 +111,6 @@ type Page struct {
 // Object describes an object.
 type Object struct {
 	Key     string
-	Size    int64
+	Size    int64     // -1: the answer does not say
 	Written time.Time // zero: the store does not say
 }

@@ -143,6 +143,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, c *signature, an
 		return
 	}
 	defer func() { _ = resp.Body.Close() }()
+	_ = p.described.CheckObject(resp.Header) // The client judges this answer. The cache only learns from it.
 	answered(resp.StatusCode)
 	relayAnswer(w, resp, resp.Body)
 }

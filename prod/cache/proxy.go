@@ -16,6 +16,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
+	"nova/internal/provider"
 	"nova/internal/reload"
 )
 
@@ -64,6 +65,7 @@ type Proxy struct {
 	now       func() time.Time
 	log       *slog.Logger
 	memory    *memory
+	described provider.Habit // the store's answers describe their object
 
 	hits, misses, passed, deletes atomic.Int64
 }
@@ -245,11 +247,13 @@ func (p *Proxy) fillMemory(f *fetch, like *http.Request) {
 		return
 	}
 	defer func() { _ = resp.Body.Close() }()
-	n := resp.ContentLength
+	n, notWhole := resp.ContentLength, p.described.CheckObject(resp.Header)
 	switch {
 	case resp.StatusCode != http.StatusOK:
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 		got = &entry{status: resp.StatusCode, header: reusableHeader(resp.Header), body: body}
+	case notWhole != nil:
+		got = p.noAnswer(fmt.Errorf("read %s: %w", f.key, notWhole))
 	case n < 0 || n > p.maxObject:
 		p.memory.markTooLarge(f)
 	default:

@@ -273,6 +273,20 @@ func TestAStoreThatIsDown(t *testing.T) {
 	g.reads("val", g.cached, "k", 0, -1, 1)
 }
 
+func TestASuccessWithoutAnObjectIsNotKept(t *testing.T) {
+	g := newRig(t, nil)
+	g.put(g.direct, "data/a", "first")
+	g.put(g.direct, "data/b", "second")
+	if got := g.read(g.cached, "data/a", 0, 3); got != "fir" {
+		t.Fatal(got)
+	}
+	var failed atomic.Bool
+	g.answer(func(http.ResponseWriter, *http.Request) bool { return !failed.Swap(true) })
+	if got := g.read(g.cached, "data/b", 0, 3); got != "sec" {
+		t.Errorf("after an empty answer with status 200, a read gets %q", got)
+	}
+}
+
 func TestNewRefuses(t *testing.T) {
 	ok := Config{URL: "http://127.0.0.1:1", Buckets: []string{"b"}, Credentials: credentials.NewStaticCredentialsProvider("a", "b", ""), Bytes: 1 << 20}
 	if _, err := New(ok); err != nil {

@@ -26,10 +26,11 @@ func TestTheProbeFindsAChecksumThatIsChecked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var announced atomic.Bool
-			s, log := provider(t, s3store.Config{SinglePut: true}, func(_ http.ResponseWriter, r *http.Request) bool {
+			s, log := provider(t, s3store.Config{SinglePut: true}, func(w http.ResponseWriter, r *http.Request) bool {
 				if strings.HasSuffix(r.URL.Path, "/slot") {
 					announced.Store(r.Header.Get(c.header) != "")
 				}
+				w.Header().Set("Etag", "tag")
 				return r.Method == http.MethodPut && slices.Contains(c.ignored, "/"+path.Base(r.URL.Path))
 			})
 			_, err := s.Probe(t.Context())

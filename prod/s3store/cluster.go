@@ -128,6 +128,9 @@ func (s *Store) readClusterDirectly(ctx context.Context, id string) (c format.Cl
 	policy.Within = pageWithin
 	err = policy.ByDefault(ctx, func(ctx context.Context) (_ bool, err error) {
 		c, err = s.readCluster(ctx, s.e.http, id)
+		for reads := 1; err == nil && c.ID == "?" && reads < core.DamagedReads; reads++ { // The answer may have been blank.
+			c, err = s.readCluster(ctx, s.e.http, id)
+		}
 		return isFinal(core.KFetch, err), err
 	})
 	return c, err
@@ -228,19 +231,24 @@ func (s remote) putIdentity(ctx context.Context, key, text string, replace bool)
 // WriteClusterIn is WriteCluster for a cluster in format v.
 func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.Version) error {
 	key := s.e.root + c.ID + "/" + clusterKey
-	err := s.putCluster(ctx, c, v, false)
-	if errors.Is(err, ErrAbility) {
-		return err
+	for try := 1; ; try++ {
+		err := s.putCluster(ctx, c, v, false)
+		if errors.Is(err, ErrAbility) {
+			return err
+		}
+		// Whatever was answered, the object that stands is what counts.
+		got, rerr := s.readClusterDirectly(ctx, c.ID)
+		wasBlank := err == nil && rerr != nil && outcome(faultOf(core.KFetch, rerr)) == core.Absent
+		switch {
+		case wasBlank && try < usual.Tries: // The first answer of a server has none to be compared with.
+		case rerr != nil:
+			return errors.Join(err, rerr)
+		case got != c:
+			return fmt.Errorf("write %s in %s: it already holds %s", key, s.place(), got)
+		default:
+			return nil
+		}
 	}
-	// Whatever was answered, the object that stands is what counts.
-	got, rerr := s.readClusterDirectly(ctx, c.ID)
-	switch {
-	case rerr != nil:
-		return errors.Join(err, rerr)
-	case got != c:
-		return fmt.Errorf("write %s in %s: it already holds %s", key, s.place(), got)
-	}
-	return nil
 }
 
 // Clusters names every cluster that has keys in the bucket, whoever the endpoint's

@@ -12,6 +12,10 @@
 // Refused only by a known answer about the request itself; everything else is
 // Unknown (C5, C12, C13). Whoever waits for a store asks Fault.Unavailable.
 //
+// A success counts only if it is whole (whole.go). One that is empty, cut short or lacks a field is Unknown,
+// or a second request supplies what it lacks. A field that some servers never send is required once the server has
+// sent it (provider.Habit).
+//
 // Reads, deletes and pages of listings are repeated until their answer is definite (retry.go, listing.go).
 //
 // # Whose a bucket is

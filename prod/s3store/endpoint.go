@@ -107,6 +107,7 @@ type Endpoint struct {
 	now     func() core.Ms
 	clock   clock
 	counts  requestCounts
+	habits  habits
 	life    context.Context // ends with Close
 	end     context.CancelFunc
 

@@ -58,7 +58,7 @@ func (s remote) labelled(objects []provider.Object) (folders []string) {
 func (s remote) folders(l *listing) (all []string, _ error) {
 	q := provider.Query{Prefix: s.e.root, Folders: true}
 	quickly, cancel := context.WithTimeout(l.ctx, rootWithin+4*s.e.Latency())
-	page, err := s.objects.List(quickly, l.via, q)
+	page, err := s.pageOfObjects(quickly, l.via, q)
 	if err != nil && quickly.Err() != nil && !s.express {
 		q.Max = 1
 	}

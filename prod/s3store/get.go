@@ -1,7 +1,6 @@
 package s3store
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -46,17 +45,27 @@ func (b *s3Bucket) Get(ctx context.Context, via provider.Sender, r provider.Read
 	if r.Fresh { // No object has this tag. An object cache sends such a request on.
 		in.IfNoneMatch = stringPointer(`"none"`)
 	}
-	out, err := b.getObject(ctx, via, in)
+	answer, err := b.getObject(ctx, via, in)
 	if err != nil {
 		return provider.Content{}, err
 	}
-	return provider.ContentOf(out.Body, *cmp.Or(out.ContentLength, aws.Int64(-1)), aws.ToString(out.ContentRange))
+	return provider.ContentOf(answer, r, &b.e.habits.objects)
 }
 
-// getObject is the SDK's GetObject, but gives only the body, its length and its range.
-func (b *s3Bucket) getObject(ctx context.Context, via provider.Sender, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
+// rawObject returns the answer from which the SDK has read an object.
+func rawObject(out *s3.GetObjectOutput, err error) (*http.Response, error) {
+	if err != nil {
+		return nil, err
+	}
+	answer := *answerOf(out.ResultMetadata)
+	answer.Body = out.Body
+	return &answer, nil
+}
+
+// getObject is the SDK's GetObject, but returns the answer itself.
+func (b *s3Bucket) getObject(ctx context.Context, via provider.Sender, in *s3.GetObjectInput) (*http.Response, error) {
 	if b.express { // A directory bucket needs the SDK's sessions.
-		return b.e.client.GetObject(ctx, in, over(via))
+		return rawObject(b.e.client.GetObject(ctx, in, over(via)))
 	}
 	path, g := httpbinding.EscapePath(*in.Key, false), b.gets.Load()
 	if g == nil {
@@ -66,7 +75,7 @@ func (b *s3Bucket) getObject(ctx context.Context, via provider.Sender, in *s3.Ge
 			g.url = base
 			b.gets.Store(g)
 		}
-		return out, err
+		return rawObject(out, err)
 	}
 	request, err := g.request(ctx, b.e.options.Credentials, path, in)
 	if err != nil {
@@ -78,15 +87,11 @@ func (b *s3Bucket) getObject(ctx context.Context, via provider.Sender, in *s3.Ge
 	}
 	if answer.StatusCode != http.StatusOK && answer.StatusCode != http.StatusPartialContent {
 		defer func() { _ = answer.Body.Close() }()
-		return b.e.client.GetObject(ctx, in, func(o *s3.Options) { // The SDK decodes the error.
+		return rawObject(b.e.client.GetObject(ctx, in, func(o *s3.Options) { // The SDK decodes the error.
 			o.HTTPClient = smithyhttp.ClientDoFunc(func(*http.Request) (*http.Response, error) { return answer, nil })
-		})
+		}))
 	}
-	out := &s3.GetObjectOutput{Body: answer.Body, ContentLength: &answer.ContentLength}
-	if span := answer.Header.Get("Content-Range"); span != "" {
-		out.ContentRange = &span
-	}
-	return out, nil
+	return answer, nil
 }
 
 func (g *getTemplate) request(ctx context.Context, from aws.CredentialsProvider, path string, in *s3.GetObjectInput) (*http.Request, error) {

@@ -20,6 +20,24 @@ import (
 const listPage = 1000
 
 func (s remote) listKeys(l *listing, op core.Op) (core.Reply, error) {
+	reply, err := s.findKeys(l, op)
+	for i := range reply.Items {
+		item := &reply.Items[i]
+		if item.Size >= 0 {
+			continue
+		}
+		if err := l.repeat(func(ctx context.Context) (err error) {
+			item.Size, err = measure(ctx, l.via, s.objects, item.Key)
+			return err
+		}); err != nil {
+			return unknown("the listing lacks the size of %s/%s: %w", s.name, item.Key, faultOf(core.KStat, err))
+		}
+	}
+	return reply, err
+}
+
+// findKeys is listKeys, but gives a size of -1 where a page has none.
+func (s remote) findKeys(l *listing, op core.Op) (core.Reply, error) {
 	if s.express && op.Num == 1 && (op.Key == s.e.prefix+keys.SlotsPrefix || op.Off == 1) {
 		return (&slotSearch{listing: l, after: op.End, anySlot: op.Off == 1}).run(op.Key)
 	}
@@ -137,7 +155,7 @@ func (s *Store) listUploads(ctx context.Context, key string) (core.Reply, error)
 	in := &s3.ListMultipartUploadsInput{Bucket: &s.bucket, Prefix: &prefix, MaxUploads: aws.Int32(listPage)}
 	reply := core.Reply{}
 	for {
-		out, err := s.client.ListMultipartUploads(ctx, in)
+		out, err := s.pageOfUploads(ctx, in)
 		if err != nil {
 			if r, err := failed(core.KListUploads, err); r.Outcome != core.OK {
 				return r, err
@@ -146,7 +164,7 @@ func (s *Store) listUploads(ctx context.Context, key string) (core.Reply, error)
 		}
 		for i := range out.Uploads {
 			u := &out.Uploads[i]
-			if aws.ToString(u.Key) == key && aws.ToString(u.UploadId) != "" {
+			if aws.ToString(u.Key) == key {
 				reply.Items = append(reply.Items, core.Item{Key: key, Upload: *u.UploadId})
 			}
 		}

@@ -90,7 +90,7 @@ func (l *listing) page(q provider.Query) (page provider.Page, err error) {
 		l.ctx = ctx
 	}
 	if err := l.repeat(func(ctx context.Context) (err error) {
-		page, err = l.s.objects.List(ctx, l.via, q)
+		page, err = l.s.pageOfObjects(ctx, l.via, q)
 		return err
 	}); err != nil {
 		return page, err

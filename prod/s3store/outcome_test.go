@@ -118,7 +118,7 @@ func TestOutcomes(t *testing.T) {
 		{200, "InternalError", [12]core.Outcome{nil_, nil_, nil_, nil_, unk, unk, unk, unk, nil_, unk, unk, nil_}},
 		{200, "AccessDenied", [12]core.Outcome{nil_, nil_, nil_, nil_, ref, ref, ref, ref, nil_, ref, ref, nil_}},
 		// A 200 with nothing in it.
-		{200, "", [12]core.Outcome{nil_, nil_, nil_, nil_, unk, unk, unk, unk, nil_, nil_, nil_, nil_}},
+		{200, "", [12]core.Outcome{nil_, nil_, nil_, nil_, unk, unk, unk, unk, nil_, unk, unk, nil_}},
 	}
 	for _, c := range table {
 		s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) { problem(w, r, c.status, c.code) })

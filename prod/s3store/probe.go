@@ -306,7 +306,7 @@ func (s remote) putExpired(p *probe, o core.Obj, then core.Ms) (core.Reply, erro
 
 // findLeftovers finds what killed processes left, and an answer that is too old.
 func (p *probe) findLeftovers() error {
-	page, err := p.s.objects.List(p.ctx, p.s.http, provider.Query{Prefix: p.s.e.prefix + ProbePrefix})
+	page, err := p.s.pageOfObjects(p.ctx, p.s.http, provider.Query{Prefix: p.s.e.prefix + ProbePrefix})
 	if err != nil {
 		return nil // The next probe finds them.
 	}

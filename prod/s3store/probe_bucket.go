@@ -3,6 +3,7 @@ package s3store
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -143,7 +144,11 @@ func (p *probe) rememberRules(known bool) {
 // readRules sets p.rules, and describes those that take live objects away, or make them costly to read.
 func (p *probe) readRules() (dangers, costs []string, _ error) {
 	out, err := repeatFor(p.ctx, core.KList, func(ctx context.Context) (*s3.GetBucketLifecycleConfigurationOutput, error) {
-		return p.s.e.client.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &p.s.bucket})
+		out, err := p.s.e.client.GetBucketLifecycleConfiguration(ctx, &s3.GetBucketLifecycleConfigurationInput{Bucket: &p.s.bucket}, needsDocument)
+		if err == nil && slices.ContainsFunc(out.Rules, func(r types.LifecycleRule) bool { return r.Status == "" }) {
+			err = errors.New("the success has a rule without a status")
+		}
+		return out, err
 	})
 	if err != nil {
 		return nil, nil, err

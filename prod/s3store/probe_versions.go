@@ -26,7 +26,7 @@ func (p *probe) readVersioning() bool {
 		return true
 	}
 	out, err := repeatFor(p.ctx, core.KList, func(ctx context.Context) (*s3.GetBucketVersioningOutput, error) {
-		return p.s.e.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &p.s.bucket})
+		return p.s.e.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &p.s.bucket}, needsDocument)
 	})
 	if err == nil {
 		p.versioning = out.Status

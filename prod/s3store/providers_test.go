@@ -195,7 +195,7 @@ func TestUploadsOnAStoreThatListsNoneByPrefix(t *testing.T) {
 	s, _ := provider(t, s3store.Config{}, func(w http.ResponseWriter, r *http.Request) bool {
 		byPrefix := r.URL.Query().Get("prefix") != ""
 		if byPrefix {
-			_, _ = io.WriteString(w, "<ListMultipartUploadsResult/>")
+			_, _ = io.WriteString(w, "<ListMultipartUploadsResult><IsTruncated>false</IsTruncated></ListMultipartUploadsResult>")
 		}
 		return byPrefix
 	})

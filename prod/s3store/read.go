@@ -16,6 +16,9 @@ import (
 // headObject asks for an object's size.
 func (s *Store) headObject(ctx context.Context, key string) (core.Reply, error) {
 	o, err := s.objects.Stat(ctx, s.http, key)
+	if err == nil && o.Size < 0 {
+		o.Size, err = measure(ctx, s.http, s.objects, key)
+	}
 	if err != nil {
 		return failed(core.KStat, err)
 	}

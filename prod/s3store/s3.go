@@ -3,7 +3,6 @@ package s3store
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"sync/atomic"
@@ -41,16 +40,21 @@ func (b *s3Bucket) Put(ctx context.Context, via provider.Sender, w provider.Writ
 	if !w.Replace {
 		in.IfNoneMatch = stringPointer("*")
 	}
+	var out *s3.PutObjectOutput
+	var err error
 	if w.NotAfter != 0 {
-		_, err := b.e.client.PutObject(expireAt(ctx, w.NotAfter), in, over(via), expiring)
+		out, err = b.e.client.PutObject(expireAt(ctx, w.NotAfter), in, over(via), expiring)
+	} else {
+		var text []byte // Such an object is small, and the SDK reads it twice to sign it.
+		if text, err = io.ReadAll(w.Body); err == nil {
+			in.Body = bytes.NewReader(text)
+			out, err = b.e.client.PutObject(ctx, in, over(via))
+		}
+	}
+	if err != nil {
 		return err
 	}
-	text, err := io.ReadAll(w.Body) // Such an object is small, and the SDK reads it twice to sign it.
-	if err == nil {
-		in.Body = bytes.NewReader(text)
-		_, err = b.e.client.PutObject(ctx, in, over(via))
-	}
-	return err
+	return b.checkPut(ctx, via, w, aws.ToString(out.ETag))
 }
 
 // growStack gives its goroutine the stack that the SDK needs. The SDK's middleware is a hundred calls deep,
@@ -63,8 +67,6 @@ func growStack(i int) byte {
 	return frame[i/2]
 }
 
-var errNoLength = errors.New("the answer has no length")
-
 // Stat implements provider.Bucket. A HEAD's 404 has no code, and so does not tell a missing object
 // from a missing bucket, or from a proxy's fault. A GET of one byte follows it, whose answer has one.
 func (b *s3Bucket) Stat(ctx context.Context, via provider.Sender, key string) (provider.Object, error) {
@@ -75,28 +77,24 @@ func (b *s3Bucket) Stat(ctx context.Context, via provider.Sender, key string) (p
 		return o, errNoLength
 	case err == nil:
 		o.Size, o.Written = *out.ContentLength, aws.ToTime(out.LastModified)
-		return o, nil
+		return o, b.e.habits.objects.CheckObject(answerOf(out.ResultMetadata).Header)
 	case faultOf(core.KStat, err).Status != http.StatusNotFound:
 		return o, err
 	}
-	first, err := b.Get(ctx, via, provider.Read{Key: key, Len: 1})
-	if err != nil && faultOf(core.KStat, err).Status == http.StatusRequestedRangeNotSatisfiable {
-		return o, nil // It exists by now, and is empty.
-	} else if err != nil {
-		return o, err
-	}
-	_ = first.Body.Close()
-	if first.Size < 0 {
-		return o, errNoLength
-	}
-	o.Size = first.Size
-	return o, nil
+	o.Size, err = measure(ctx, via, b, key)
+	return o, err
 }
 
 // Delete implements provider.Bucket.
 func (b *s3Bucket) Delete(ctx context.Context, via provider.Sender, key string) error {
-	_, err := b.e.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: &key}, over(via))
-	return err
+	out, err := b.e.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: &key}, over(via))
+	if err != nil || !b.e.needsProof(out.ResultMetadata) {
+		return err
+	}
+	if _, err := measure(ctx, via, b, key); err == nil || outcome(faultOf(core.KStat, err)) != core.Absent {
+		return provider.ErrNotDeleted
+	}
+	return nil
 }
 
 // List implements provider.Bucket. A directory bucket has no order, and takes no Query.After.
@@ -112,14 +110,23 @@ func (b *s3Bucket) List(ctx context.Context, via provider.Sender, q provider.Que
 	if err != nil {
 		return page, err
 	}
-	if aws.ToBool(out.IsTruncated) {
+	if out.IsTruncated == nil { // Some servers leave it out if it is false.
+		page.Next = aws.ToString(out.NextContinuationToken)
+		if out.Name == nil && page.Next == "" && len(out.Contents)+len(out.CommonPrefixes) == 0 {
+			return page, provider.ErrNoListing
+		}
+	} else if *out.IsTruncated {
 		if page.Next = aws.ToString(out.NextContinuationToken); page.Next == "" {
 			return page, errCutOff
 		}
 	}
 	for i := range out.Contents {
 		o := &out.Contents[i]
-		page.Objects = append(page.Objects, provider.Object{Key: aws.ToString(o.Key), Size: aws.ToInt64(o.Size), Written: aws.ToTime(o.LastModified)})
+		size := aws.ToInt64(o.Size)
+		if b.e.habits.sizes.Lacks(o.Size != nil) {
+			size = -1
+		}
+		page.Objects = append(page.Objects, provider.Object{Key: aws.ToString(o.Key), Size: size, Written: aws.ToTime(o.LastModified)})
 	}
 	for _, folder := range out.CommonPrefixes {
 		page.Folders = append(page.Folders, aws.ToString(folder.Prefix))

@@ -93,8 +93,8 @@ func (s *sessions) create(bucket string) (aws.Credentials, error) {
 		return aws.Credentials{}, fmt.Errorf("create a session of bucket %s, which needs s3express:CreateSession: %w", bucket, err)
 	}
 	c := out.Credentials
-	if c == nil {
-		return aws.Credentials{}, fmt.Errorf("create a session of bucket %s: the answer has no credentials", bucket)
+	if c == nil || c.AccessKeyId == nil || c.SecretAccessKey == nil || c.SessionToken == nil || c.Expiration == nil {
+		return aws.Credentials{}, fmt.Errorf("create a session of bucket %s: the answer has no whole credentials", bucket)
 	}
 	return aws.Credentials{
 		AccessKeyID: aws.ToString(c.AccessKeyId), SecretAccessKey: aws.ToString(c.SecretAccessKey),

@@ -137,7 +137,8 @@ func TestRecheckFindsWhatAStartWouldRefuse(t *testing.T) {
 	for says, q := range map[string]quirk{
 		"s3:ListBucket":       denying(http.MethodGet, "/absent"),
 		"permission to write": denying(http.MethodPut, "/version"),
-		"a second put of a key": func(_ http.ResponseWriter, r *http.Request) bool {
+		"a second put of a key": func(w http.ResponseWriter, r *http.Request) bool {
+			w.Header().Set("Etag", "tag")
 			return r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, "/once") // 200, also for the second
 		},
 	} {

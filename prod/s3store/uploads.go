@@ -36,7 +36,7 @@ func (s *Store) uploads(ctx context.Context, prefix string, f func(core.Item)) (
 	in := &s3.ListMultipartUploadsInput{Bucket: &s.bucket, Prefix: &prefix, MaxUploads: aws.Int32(listPage)}
 	for page := 0; ; page++ {
 		out, err := repeatFor(ctx, core.KListUploads, func(ctx context.Context) (*s3.ListMultipartUploadsOutput, error) {
-			return s.client.ListMultipartUploads(ctx, in)
+			return s.pageOfUploads(ctx, in)
 		})
 		if err != nil {
 			r, err := failed(core.KListUploads, err)

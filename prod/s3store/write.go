@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -204,9 +205,15 @@ func (s *Store) complete(ctx context.Context, op *core.Op) (core.Reply, error) {
 
 // abortUpload drops an upload. It has no NotAfter: an upload's id never comes back.
 func (s *Store) abortUpload(ctx context.Context, op *core.Op) (core.Reply, error) {
-	_, err := s.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &s.bucket, Key: &op.Key, UploadId: stringPointer(op.Upload())})
+	out, err := s.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &s.bucket, Key: &op.Key, UploadId: stringPointer(op.Upload())})
 	if err != nil {
 		return failed(op.Kind, err)
+	}
+	if s.e.needsProof(out.ResultMetadata) {
+		left, err := s.listUploads(ctx, op.Key)
+		if err != nil || slices.Contains(left.Items, core.Item{Key: op.Key, Upload: op.Upload()}) {
+			return failed(op.Kind, errNotAborted)
+		}
 	}
 	return core.Reply{}, nil
 }

@@ -40,6 +40,7 @@ func TestCheck(t *testing.T) {
 		return func(w http.ResponseWriter, r *http.Request, honest *httptest.ResponseRecorder) bool {
 			ignored := r.Method == method && honest.Code == http.StatusPreconditionFailed
 			if ignored {
+				w.Header().Set("Etag", "tag")
 				answer(w, 200, "<Result><Key>"+strings.TrimPrefix(r.URL.Path, "/bucket/")+"</Key></Result>") // Ceph 16 gives no tag.
 			}
 			return ignored
@@ -55,7 +56,7 @@ func TestCheck(t *testing.T) {
 		"omits keys": {func(w http.ResponseWriter, r *http.Request, _ *httptest.ResponseRecorder) bool {
 			after := r.URL.Query().Has("start-after")
 			if after {
-				answer(w, 200, "<ListBucketResult/>")
+				answer(w, 200, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
 			}
 			return after
 		}, "complete listings", `a listing after "a/1" gave the keys []`, qualify.Failed},

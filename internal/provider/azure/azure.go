@@ -32,6 +32,9 @@ const name = "Azure Blob Storage"
 type cloud struct {
 	url         string // of the account
 	credentials *reload.Credentials
+	described   provider.Habit // reads describe their blob
+	markers     provider.Habit // every page of a listing has a NextMarker
+	namespaces  provider.Habit // the account's properties say whether it has a hierarchical namespace
 }
 
 // About implements provider.Cloud.
@@ -171,11 +174,14 @@ func (c *container) getRange(ctx context.Context, via provider.Sender, read prov
 	if err != nil {
 		return provider.Content{}, err
 	}
-	return provider.ContentOf(answer.Body, answer.ContentLength, answer.Header.Get("Content-Range"))
+	return provider.ContentOf(answer, read, &c.described)
 }
 
 func (c *container) Stat(ctx context.Context, via provider.Sender, key string) (provider.Object, error) {
 	header, _, err := c.call(ctx, via, http.MethodHead, key, nil, http.StatusOK)
+	if err == nil {
+		err = c.described.CheckObject(header)
+	}
 	if err != nil {
 		return provider.Object{}, err
 	}
@@ -226,9 +232,9 @@ func (c *container) List(ctx context.Context, via provider.Sender, q provider.Qu
 	}
 	_, text, err := c.call(ctx, via, http.MethodGet, "", query, http.StatusOK)
 	var listing struct {
-		XMLName    xml.Name `xml:"EnumerationResults"`
-		NextMarker string
-		Folders    []string `xml:"Blobs>BlobPrefix>Name"`
+		XMLName    xml.Name                `xml:"EnumerationResults"`
+		NextMarker *string                 // The last page has an empty one.
+		Folders    []struct{ Name string } `xml:"Blobs>BlobPrefix"`
 		Blobs      []struct {
 			Name     string
 			Length   string `xml:"Properties>Content-Length"`
@@ -238,7 +244,10 @@ func (c *container) List(ctx context.Context, via provider.Sender, q provider.Qu
 	if err = cmp.Or(err, xml.Unmarshal(text, &listing)); err != nil {
 		return provider.Page{}, err
 	}
-	page := provider.Page{Next: listing.NextMarker}
+	if c.markers.Lacks(listing.NextMarker != nil) {
+		return provider.Page{}, provider.ErrNoListing
+	}
+	page := provider.Page{Next: *cmp.Or(listing.NextMarker, new(""))}
 	for _, blob := range listing.Blobs {
 		o, err := describe(keyOf(blob.Name), blob.Length, blob.Modified)
 		if err != nil {
@@ -247,7 +256,7 @@ func (c *container) List(ctx context.Context, via provider.Sender, q provider.Qu
 		page.Objects = append(page.Objects, o)
 	}
 	for _, folder := range listing.Folders {
-		page.Folders = append(page.Folders, keyOf(folder))
+		page.Folders = append(page.Folders, keyOf(folder.Name))
 	}
 	return page, nil
 }

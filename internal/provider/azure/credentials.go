@@ -72,7 +72,7 @@ func ConnectTo(ctx context.Context, account, endpoint string, transport http.Rou
 	} else if err != nil {
 		return nil, fmt.Errorf("find credentials for %s: use a workload or managed identity, run az login, or set %s: %w", name, keyVariable, err)
 	}
-	return &cloud{address, reload.NewCredentials(first, load)}, nil
+	return &cloud{url: address, credentials: reload.NewCredentials(first, load)}, nil
 }
 
 type loader = func(context.Context) (reload.Access, error)

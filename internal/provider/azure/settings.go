@@ -2,8 +2,10 @@ package azure
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"nova/internal/provider"
 )
@@ -14,13 +16,16 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 	in := &container{c, bucket}
 	found.Unseen = []string{"cannot see Azure's lifecycle management policies: make sure that none deletes or archives blobs of this container"}
 	account, _, err := in.call(ctx, via, http.MethodGet, "", url.Values{"restype": {"account"}, "comp": {"properties"}}, http.StatusOK)
+	hierarchical := account.Get("X-Ms-Is-Hns-Enabled")
 	switch {
 	case provider.Is(err, provider.Refused):
 		found.DangersUnread = true
 		found.Unseen = append(found.Unseen, "cannot check whether the account has a hierarchical namespace: make sure that it has none")
 	case err != nil:
 		return found, err
-	case account.Get("X-Ms-Is-Hns-Enabled") == "true":
+	case c.namespaces.Lacks(hierarchical != ""), !isFromAzure(account):
+		return found, errors.New("the success lacks the account's properties")
+	case hierarchical == "true":
 		found.Unsafe = []string{"its account has a hierarchical namespace, which lists in another order and keeps empty folders: use an account without one"}
 		return found, nil
 	}
@@ -51,4 +56,14 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 			"and every deleted object is kept and billed for the retention period of the whole storage account")
 	}
 	return found, err
+}
+
+// isFromAzure reports whether an answer has any of Azure's own headers.
+func isFromAzure(header http.Header) bool {
+	for name := range header {
+		if strings.HasPrefix(name, "X-Ms-") {
+			return true
+		}
+	}
+	return false
 }

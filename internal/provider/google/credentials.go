@@ -52,7 +52,7 @@ func Connect(ctx context.Context, endpoint string, transport http.RoundTripper) 
 	if err != nil {
 		return nil, fmt.Errorf("find credentials for %s: attach a service account, set %s, or run gcloud auth application-default login: %w", name, fileVariable, err)
 	}
-	return &cloud{address, reload.NewCredentials(first, load)}, nil
+	return &cloud{url: address, credentials: reload.NewCredentials(first, load)}, nil
 }
 
 func anonymous(context.Context) (reload.Access, error) {

@@ -33,6 +33,7 @@ const name = "Google Cloud Storage"
 type cloud struct {
 	url         string
 	credentials *reload.Credentials
+	described   provider.Habit // downloads describe their object
 }
 
 // About implements provider.Cloud.
@@ -121,7 +122,10 @@ type object struct {
 }
 
 func (o object) described() provider.Object {
-	size, _ := o.Size.Int64() // An emulator leaves out a size of 0.
+	size, err := o.Size.Int64()
+	if err != nil { // An emulator leaves out a size of 0.
+		size = -1
+	}
 	return provider.Object{Key: o.Name, Size: size, Written: o.Updated}
 }
 
@@ -187,7 +191,7 @@ func (b *bucket) Get(ctx context.Context, via provider.Sender, read provider.Rea
 	if err != nil {
 		return provider.Content{}, err
 	}
-	return provider.ContentOf(answer.Body, answer.ContentLength, answer.Header.Get("Content-Range"))
+	return provider.ContentOf(answer, read, &b.described)
 }
 
 func (b *bucket) Stat(ctx context.Context, via provider.Sender, key string) (provider.Object, error) {
@@ -210,7 +214,13 @@ func (b *bucket) Delete(ctx context.Context, via provider.Sender, key string) er
 	if err == nil {
 		_, err = provider.Document(answer)
 	}
-	return err
+	if err != nil || answer.StatusCode == http.StatusNoContent || !b.described.Shown() {
+		return err
+	}
+	if _, err := b.Stat(ctx, via, key); !provider.Is(err, provider.NoObject) { // An emulator answers with 200.
+		return provider.ErrNotDeleted
+	}
+	return nil
 }
 
 func (b *bucket) List(ctx context.Context, via provider.Sender, q provider.Query) (provider.Page, error) {
@@ -236,7 +246,7 @@ func (b *bucket) List(ctx context.Context, via provider.Sender, q provider.Query
 		refusal.Cause = provider.NoBucket // A listing names nothing else.
 	}
 	if err != nil || listing.Kind != "storage#objects" {
-		return provider.Page{}, cmp.Or(err, errors.New("the answer is not a listing"))
+		return provider.Page{}, cmp.Or(err, provider.ErrNoListing)
 	}
 	page := provider.Page{Folders: listing.Prefixes, Next: listing.NextPageToken}
 	for _, o := range listing.Items {

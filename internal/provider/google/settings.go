@@ -3,9 +3,11 @@ package google
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -14,7 +16,7 @@ import (
 
 // settings are the fields of a bucket that concern Nova.
 type settings struct {
-	StorageClass                      string
+	Kind, StorageClass                string
 	DefaultEventBasedHold             bool
 	RetentionPolicy                   *struct{}
 	Versioning, HierarchicalNamespace struct{ Enabled bool }
@@ -33,6 +35,9 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 		return found, nil
 	} else if err != nil {
 		return found, err
+	}
+	if reflect.ValueOf(s).IsZero() || slices.ContainsFunc(s.Lifecycle.Rule, func(r rule) bool { return r.Action.Type == "" }) {
+		return found, errors.New("the success is not a whole description of the bucket")
 	}
 	for i, r := range s.Lifecycle.Rule {
 		switch live := slices.ContainsFunc(folders, r.reachesLive); {

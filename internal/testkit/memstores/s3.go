@@ -253,6 +253,9 @@ func (q *Request) error(status int, code, text string) responder {
 func (q *Request) reply(r core.Reply) responder {
 	switch r.Outcome {
 	case core.OK:
+		if q.HTTP.Method == http.MethodDelete {
+			return func(w http.ResponseWriter) { w.WriteHeader(http.StatusNoContent) }
+		}
 		return func(w http.ResponseWriter) { w.Header().Set("ETag", `"`+r.Val+`"`) }
 	case core.Absent:
 		if q.HTTP.URL.Query().Has("uploadId") {
@@ -318,6 +321,7 @@ func (b *S3Server) get(q *Request) responder {
 	}
 	return func(w http.ResponseWriter) {
 		w.Header().Set("Content-Length", strconv.Itoa(len(r.Val)))
+		w.Header().Set("ETag", `"object"`)
 		if ranged {
 			w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, end-1, st.Size))
 			w.WriteHeader(http.StatusPartialContent)

@@ -102,6 +102,7 @@ func (s *Store) route(w http.ResponseWriter, r *http.Request) *refusal {
 		return s.complete(&answer, r, id, named.Tags)
 	case id != "":
 		delete(s.uploads, id)
+		w.WriteHeader(http.StatusNoContent)
 	case q.Has("uploads") && r.Method == "POST":
 		id = fmt.Sprint(rand.Uint64())
 		s.uploads[id] = &multipart{r.URL.Path, r.Header, map[string]content{}}
@@ -113,7 +114,7 @@ func (s *Store) route(w http.ResponseWriter, r *http.Request) *refusal {
 				all = append(all, element("Upload", leaves("Key", u.path[len(bucket):], "UploadId", id)))
 			}
 		}
-		reply(&answer, "ListMultipartUploadsResult", all...)
+		reply(&answer, "ListMultipartUploadsResult", append(all, leaves("IsTruncated", "false"))...)
 	case q.Has("list-type"):
 		reply(&answer, "ListBucketResult", s.list(bucket, q)...)
 	case q.Has("delete"):
@@ -125,6 +126,7 @@ func (s *Store) route(w http.ResponseWriter, r *http.Request) *refusal {
 		reply(&answer, "DeleteResult", all...)
 	case r.Method == "DELETE" && key != "":
 		s.remove(r.URL.Path)
+		w.WriteHeader(http.StatusNoContent)
 	case q.Has("versioning"):
 		reply(&answer, "VersioningConfiguration")
 	case q.Has("lifecycle"):

@@ -42,10 +42,13 @@ const (
 	completesUntagged quirk = "completes an upload without a tag"
 	conflicts         quirk = "answers a create with 409 at first"
 	limitsKeys        quirk = "answers a create with 429 at first"
+	putsUntagged      quirk = "answers a PUT without an ETag"
+	deletesWith200    quirk = "answers a delete or an abort with 200"
+	omitsZeros        quirk = "leaves out a size of 0, and an IsTruncated that is false"
 )
 
 var quirks = []quirk{ignoresRanges, emptyRangeAtEnd, refusesLongSuffix, shortPages, emptyPages, promisesMore, ignoresStart,
-	noMultiDelete, demandsMD5, missesDeleted, missesUploads, completesUntagged, conflicts, limitsKeys}
+	noMultiDelete, demandsMD5, missesDeleted, missesUploads, completesUntagged, conflicts, limitsKeys, putsUntagged, deletesWith200, omitsZeros}
 
 // fault spoils a request or its answer. It may make a reply Unknown, and the last two Refused.
 type fault string
@@ -77,22 +80,25 @@ type bucket struct {
 	kind  kind
 	has   map[quirk]bool
 	trace func(request string)
+	count func(event string)
 
 	mu      sync.Mutex
 	objects map[string]string
 	uploads map[string]*upload // by id
 	begun   int                // uploads
 
-	expires, expiresVersions bool // lifecycle rules delete all objects, and noncurrent versions
+	expires, expiresVersions bool // lifecycle rules delete all objects, and noncurrent versions; Azure has a hierarchical namespace instead
 	versioned, hidesRules    bool
 	kmsKey                   string // that each PUT must name
 
 	fault         fault   // of the present operation; or ""
 	failure       refusal // of failsBefore and failsAfter
+	partial       partial // of partialFaults
 	skip, hits    int     // requests that the fault spares first, and then hits
 	present       fault   // of the present request
 	spoiled       bool    // the fault has hit a request
 	refusedCreate bool    // the last one, by a quirk
+	sentETag      bool    // the answer to a PUT has arrived with one
 }
 
 type upload struct {
@@ -119,8 +125,17 @@ func (b *bucket) RoundTrip(r *http.Request) (*http.Response, error) {
 	if b.skip < 0 && b.hits > 0 {
 		b.present, b.hits = b.fault, b.hits-1
 	}
-	w := httptest.NewRecorder()
+	w, canBeBlank, spoiledBefore := httptest.NewRecorder(), b.canBeBlank(r, body), b.spoiled
+	b.spoiled = false
+	defer func() {
+		if b.spoiled {
+			b.count(event(b.kind, b.operationOf(r), b.present))
+		}
+		b.spoiled = b.spoiled || spoiledBefore
+	}()
 	switch {
+	case canBeBlank && b.injects(blank):
+		say(w, "%s", b.partial.body)
 	case b.injects(lostRequest):
 		return nil, errBroken
 	case b.injects(busy):
@@ -147,18 +162,29 @@ func (b *bucket) RoundTrip(r *http.Request) (*http.Response, error) {
 		w = httptest.NewRecorder()
 		b.refuse(w, refusal{status: 400, s3: "UpstreamGone"})
 	}
-	answer, text := w.Result(), w.Body.String()
-	answer.Request = r
-	if r.Method == http.MethodHead {
-		answer.Body = http.NoBody
-		return answer, nil
+	if canBeBlank && b.injects(blankAfter) {
+		w = httptest.NewRecorder()
+		say(w, "%s", b.partial.body)
 	}
-	answer.ContentLength = int64(len(text))
+	return b.deliver(w, r), nil
+}
+
+// deliver returns the answer as it arrives.
+func (b *bucket) deliver(w *httptest.ResponseRecorder, r *http.Request) *http.Response {
+	answer, text := w.Result(), w.Body.String()
+	answer.Request, answer.ContentLength = r, int64(len(text))
 	answer.Header.Set("Content-Length", strconv.Itoa(len(text)))
+	if r.Method == http.MethodHead {
+		answer.Body, text = http.NoBody, ""
+	}
 	if text != "" && b.injects(bodyBreaks) {
 		answer.Body = io.NopCloser(io.MultiReader(strings.NewReader(text[:len(text)/2]), iotest.ErrReader(io.ErrUnexpectedEOF)))
 	}
-	return answer, nil
+	if answer.StatusCode < http.StatusMultipleChoices {
+		b.makePartial(answer, text)
+	}
+	b.sentETag = b.sentETag || (b.operationOf(r) == "PUT" && answer.Header.Get("Etag") != "")
+	return answer
 }
 
 type handler func(w http.ResponseWriter, r *http.Request, body string)
@@ -233,9 +259,19 @@ func (b *bucket) create(w http.ResponseWriter, key, text string, conditional boo
 		b.refuse(w, keyExists)
 	default:
 		b.objects[key] = text
+		if !b.has[putsUntagged] {
+			w.Header().Set("Etag", "tag")
+		}
 		return true
 	}
 	return false
+}
+
+// confirmRemoval answers a delete or an abort.
+func (b *bucket) confirmRemoval(w http.ResponseWriter) {
+	if !b.has[deletesWith200] {
+		w.WriteHeader(http.StatusNoContent)
+	}
 }
 
 // read answers a GET or a HEAD.
@@ -245,8 +281,8 @@ func (b *bucket) read(w http.ResponseWriter, key, span string) {
 		b.refuse(w, noSuchKey)
 		return
 	}
+	w.Header().Set("Last-Modified", "Sat, 01 Jan 2000 00:00:00 GMT")
 	if span == "" || b.has[ignoresRanges] {
-		w.Header().Set("Content-Length", strconv.Itoa(len(text)))
 		say(w, "%s", text)
 		return
 	}

@@ -55,20 +55,28 @@ func (b *bucket) serveS3(w http.ResponseWriter, r *http.Request, body string) {
 		b.refuse(w, noSuchKey)
 	case r.Method == http.MethodDelete:
 		delete(b.objects, key)
-		w.WriteHeader(http.StatusNoContent)
+		b.confirmRemoval(w)
 	default:
 		b.read(w, key, r.Header.Get("Range"))
 	}
 }
 
+// element returns one that a quirk may leave out.
+func (b *bucket) element(name, value string) string {
+	if b.has[omitsZeros] && (value == "0" || value == "false") {
+		return ""
+	}
+	return "<" + name + ">" + value + "</" + name + ">"
+}
+
 func (b *bucket) listS3(w http.ResponseWriter, q url.Values) {
 	keys, folders, next := b.list(query{q.Get("prefix"), q.Get("delimiter"), q.Get("continuation-token"), q.Get("max-keys"), q.Get("start-after") + "\x00"})
-	say(w, "<ListBucketResult><IsTruncated>%t</IsTruncated>", next != "")
+	say(w, "<ListBucketResult><Name>bucket</Name>%s", b.element("IsTruncated", strconv.FormatBool(next != "")))
 	if next != "" && !b.injects(noToken) {
 		say(w, "<NextContinuationToken>%s</NextContinuationToken>", next)
 	}
 	for _, key := range keys {
-		say(w, "<Contents><Key>%s</Key><Size>%d</Size></Contents>", html.EscapeString(key), len(b.objects[key]))
+		say(w, "<Contents><Key>%s</Key>%s</Contents>", html.EscapeString(key), b.element("Size", strconv.Itoa(len(b.objects[key]))))
 	}
 	for _, folder := range folders {
 		say(w, "<CommonPrefixes><Prefix>%s</Prefix></CommonPrefixes>", html.EscapeString(folder))
@@ -86,13 +94,24 @@ func (b *bucket) listUploads(w http.ResponseWriter, q url.Values) {
 	if b.kind == directoryS3 {
 		slices.Reverse(ids)
 	}
-	ids = ids[slices.Index(ids, q.Get("upload-id-marker"))+1:]
+	switch after := q.Get("key-marker"); {
+	case b.kind == directoryS3: // Its only marker is opaque.
+		ids = ids[slices.Index(ids, after)+1:]
+	case q.Get("upload-id-marker") == "":
+		ids = slices.DeleteFunc(ids, func(id string) bool { return b.uploads[id].key <= after })
+	default:
+		ids = ids[slices.Index(ids, q.Get("upload-id-marker"))+1:]
+	}
 	more := b.has[shortPages] && len(ids) > 1
-	say(w, "<ListMultipartUploadsResult><IsTruncated>%t</IsTruncated>", more)
+	say(w, "<ListMultipartUploadsResult><Bucket>bucket</Bucket>%s", b.element("IsTruncated", strconv.FormatBool(more)))
 	if more {
 		ids = ids[:1]
 	}
-	if more && !b.injects(noToken) {
+	switch {
+	case !more || b.injects(noToken):
+	case b.kind == directoryS3:
+		say(w, "<NextKeyMarker>%s</NextKeyMarker>", ids[0])
+	default:
 		say(w, "<NextKeyMarker>%s</NextKeyMarker><NextUploadIdMarker>%s</NextUploadIdMarker>", html.EscapeString(b.uploads[ids[0]].key), ids[0])
 	}
 	for _, id := range ids {
@@ -143,13 +162,18 @@ func (b *bucket) continueUpload(w http.ResponseWriter, r *http.Request, body str
 		Tags []string `xml:"Part>ETag"`
 	}
 	switch _, exists := b.objects[u.key]; {
+	case r.Header.Get("X-Amz-Copy-Source") != "": // Its range is all of the source.
+		source, _ := url.PathUnescape(r.Header.Get("X-Amz-Copy-Source"))
+		tag := "part" + r.URL.Query().Get("partNumber")
+		u.parts[tag] = b.objects[strings.TrimPrefix(source, "bucket/")]
+		say(w, "<CopyPartResult><ETag>%s</ETag></CopyPartResult>", tag)
 	case r.Method == http.MethodPut:
 		tag := "part" + r.URL.Query().Get("partNumber")
 		u.parts[tag] = body
 		w.Header().Set("Etag", tag)
 	case r.Method == http.MethodDelete:
 		delete(b.uploads, id)
-		w.WriteHeader(http.StatusNoContent)
+		b.confirmRemoval(w)
 	case xml.Unmarshal([]byte(body), &asked) != nil:
 		b.refuse(w, invalidRequest)
 	case exists && r.Header.Get("If-None-Match") == "*":
@@ -174,14 +198,17 @@ func (b *bucket) serveGoogle(w http.ResponseWriter, r *http.Request, body string
 	_, key, _ := strings.Cut(r.URL.Path, "/b/bucket/o/")
 	q := r.URL.Query()
 	describe := func(key string) map[string]string {
+		if b.has[omitsZeros] && b.objects[key] == "" {
+			return map[string]string{"name": key}
+		}
 		return map[string]string{"name": key, "size": strconv.Itoa(len(b.objects[key]))}
 	}
 	answer := json.NewEncoder(w) // It cannot fail.
 	switch _, exists := b.objects[key]; {
 	case strings.HasSuffix(r.URL.Path, "/b/bucket") && b.expires:
-		say(w, `{"lifecycle": {"rule": [{"action": {"type": "Delete"}}]}}`)
+		say(w, `{"kind": "storage#bucket", "storageClass": "STANDARD", "lifecycle": {"rule": [{"action": {"type": "Delete"}}]}}`)
 	case strings.HasSuffix(r.URL.Path, "/b/bucket"):
-		say(w, "{}")
+		say(w, `{"kind": "storage#bucket", "storageClass": "STANDARD"}`)
 	case r.Method == http.MethodPost:
 		if key, text := splitUpload(r, body); b.create(w, key, text, q.Get("ifGenerationMatch") == "0") {
 			_ = answer.Encode(describe(key))
@@ -199,7 +226,7 @@ func (b *bucket) serveGoogle(w http.ResponseWriter, r *http.Request, body string
 		b.refuse(w, noSuchKey)
 	case r.Method == http.MethodDelete:
 		delete(b.objects, key)
-		w.WriteHeader(http.StatusNoContent)
+		b.confirmRemoval(w)
 	case q.Get("alt") == "media":
 		b.read(w, key, r.Header.Get("Range"))
 	default:
@@ -225,6 +252,9 @@ func splitUpload(r *http.Request, body string) (key, text string) {
 func (b *bucket) serveAzure(w http.ResponseWriter, r *http.Request, body string) {
 	key, q := strings.TrimPrefix(r.URL.Path, "/bucket/"), r.URL.Query()
 	switch _, exists := b.objects[key]; {
+	case q.Get("comp") == "properties":
+		w.Header().Set("X-Ms-Is-Hns-Enabled", strconv.FormatBool(b.expires))
+		w.Header().Set("X-Ms-Account-Kind", "StorageV2")
 	case q.Get("comp") == "list":
 		b.listAzure(w, q)
 	case r.Method == http.MethodPut:
@@ -255,7 +285,7 @@ func (b *bucket) listAzure(w http.ResponseWriter, q url.Values) {
 	}
 	say(w, "</Blobs>")
 	if next != "" {
-		say(w, "<NextMarker>%s</NextMarker>", html.EscapeString(next+" "+from))
+		next += " " + from
 	}
-	say(w, "</EnumerationResults>")
+	say(w, "<NextMarker>%s</NextMarker></EnumerationResults>", html.EscapeString(next))
 }

@@ -4,6 +4,7 @@ package seeds
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"maps"
 	"math"
@@ -33,11 +34,11 @@ func TestSeedsOfAdapters(t *testing.T) {
 	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", "")
 	t.Setenv("AZURE_STORAGE_ACCOUNT", "account")
 	t.Setenv("AZURE_STORAGE_KEY", "a2V5")
-	coverage := steptest.Cover(t)
+	coverage := steptest.Cover(t, partialEvents()...)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c, coverage)
 		defer s.store.Endpoint().Close()
-		watch := steptest.NewWatch(c, s.store, "requestCounts", "usualLatency", "clock", "Store.single", "Store.noCRC", "Store.settings", "Store.rules",
+		watch := steptest.NewWatch(c, s.store, "requestCounts", "usualLatency", "clock", "Store.single", "Store.noCRC", "Store.settings", "Store.rules", "Habit",
 			"Credentials.refusal", "Credentials.refusedAgain", "Credentials.pause") // It remembers loads that did not help.
 		c.Steps = 45
 		c.Step("read", 4, s.read)
@@ -45,12 +46,10 @@ func TestSeedsOfAdapters(t *testing.T) {
 		c.Step("create", 3, s.create)
 		c.Step("delete", 1, s.delete)
 		if s.isS3() {
-			c.Step("upload", 1, s.upload)
+			c.Step("upload", 2, s.upload)
 			c.Step("list uploads", 1, s.findUploads)
 		}
-		if s.kind != azureBlobs { // Azure does not show its rules.
-			c.Step("read the rules", 1, s.readRules)
-		}
+		c.Step("read the rules", 1, s.readRules)
 		c.Run(func() {})
 		_, err := s.withoutFault(core.List("st", "", "", 1)) // Only an answer ends the report of refused credentials.
 		s.must(err)
@@ -63,6 +62,9 @@ var seedKeys = []string{"data/x/1", "data/x/10", "data/x/2", "data/a%2Fb +&?#/é
 
 var texts = []string{"abcdefghij", "abc", "a", ""}
 
+// source is an object that no step changes.
+var source = core.Obj{Store: "st", Key: "source"}
+
 type seed struct {
 	*steptest.Case
 	*bucket
@@ -73,6 +75,7 @@ type seed struct {
 
 func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 	b := &bucket{has: map[quirk]bool{}, trace: c.Trace, objects: map[string]string{}, uploads: map[string]*upload{}}
+	b.count = func(event string) { coverage.Event(c, event, true) }
 	b.kind = steptest.Pick(c, "kind", plainS3, directoryS3, googleCloud, azureBlobs, plainS3)
 	for _, q := range quirks {
 		b.has[q] = steptest.Pick(c, string(q), false, true, false)
@@ -109,7 +112,18 @@ func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 	if s.root != "" {
 		b.objects["data/x/1"], b.objects["team/novel"] = "foreign", "foreign"
 	}
+	s.meetStore()
 	return s
+}
+
+// meetStore reads and lists an object, as a process does when it looks for its cluster. It writes nothing, because
+// some commands write without a probe.
+func (s *seed) meetStore() {
+	s.objects[s.root+source.Key] = texts[1]
+	for _, op := range []core.Op{core.ReadTail(source, 1), core.List("st", source.Key, "", 1)} {
+		_, err := s.withoutFault(op)
+		s.must(err)
+	}
 }
 
 func (s *seed) must(err error) {
@@ -132,10 +146,14 @@ func bodyOf(text string) *exec.Body {
 func (s *seed) withFault(isRepeated bool, do func()) (allowed []core.Outcome) {
 	s.fault, s.hits, s.spoiled, s.refusedCreate = "", 0, false, false
 	if steptest.Pick(s.Case, "has a fault", false, true) {
-		s.fault, s.skip, s.hits = steptest.Pick(s.Case, "fault", faults...), steptest.Pick(s.Case, "after requests", 0, 0, 1, 2), steptest.Pick(s.Case, "for requests", math.MaxInt, 1)
+		among := steptest.Pick(s.Case, "faults", partialFaults, faults)
+		s.fault, s.skip, s.hits = steptest.Pick(s.Case, "fault", among...), steptest.Pick(s.Case, "after requests", 0, 0, 1, 2), steptest.Pick(s.Case, "for requests", math.MaxInt, 1)
 	}
 	if s.fault == failsBefore || s.fault == failsAfter {
 		s.failure = steptest.Pick(s.Case, "failure", failures...)
+	}
+	if slices.Contains(partialFaults, s.fault) {
+		s.partial = partial{steptest.Pick(s.Case, "blank body", blankBodies...), s.Below("has a length", 2) == 0, s.Below("place", 400)}
 	}
 	once := s.hits == 1
 	do()
@@ -264,16 +282,27 @@ func (s *seed) delete() {
 // upload begins one, and then completes it, aborts it or leaves it.
 func (s *seed) upload() {
 	o := s.object()
-	begun, err := s.withoutFault(core.CreateUpload(o, soon()))
-	s.must(err)
+	begun := s.send(core.CreateUpload(o, soon()), nil, core.Reply{Val: fmt.Sprint("u", s.begun+1)})
+	var err error
+	if begun.Outcome != core.OK {
+		begun, err = s.withoutFault(core.CreateUpload(o, soon()))
+		s.must(err)
+	}
 	tags := []string{"part1", "part2"}
-	for i, tag := range tags {
-		if s.send(core.UploadPart(o, begun.Val, i+1, nil, soon()), bodyOf(texts[i]), core.Reply{Val: tag}).Outcome != core.OK {
-			return
+	copied := core.Piece{Kind: core.Range, From: source, Len: int64(len(texts[1]))}
+	second := steptest.Pick(s.Case, "second part", core.CopyPart(o, begun.Val, 2, copied, soon()), core.UploadPart(o, begun.Val, 2, nil, soon()))
+	for i, op := range []core.Op{core.UploadPart(o, begun.Val, 1, nil, soon()), second} {
+		if s.send(op, bodyOf(texts[i]), core.Reply{Val: tags[i]}).Outcome != core.OK {
+			s.hits = 0
+			_, err = s.store.Do(s.Context(), op, bodyOf(texts[i]))
+			s.must(err)
 		}
 	}
 	switch steptest.Pick(s.Case, "end", "complete", "leave", "abort") {
 	case "complete":
+		if steptest.Pick(s.Case, "another process has deleted the key", true, false) {
+			delete(s.objects, s.root+o.Key)
+		}
 		s.write(core.Complete(o, begun.Val, tags, soon()), nil, texts[0]+texts[1])
 	case "abort":
 		if s.send(core.Abort(o, begun.Val), nil, core.Reply{}).Outcome == core.OK {
