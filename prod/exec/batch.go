@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -200,10 +201,23 @@ func (b *deleteBatcher) send(batch []keyRequest) {
 		left = open
 		return len(left) == 0, err
 	})
-	for _, request := range left {
-		b.log(request, unknown, err)
-	}
+	b.logUnanswered(left, err)
 	answerAll(left, unknown)
+}
+
+// logUnanswered counts the keys of one request as one failure of the store: many objects that cannot be deleted are
+// no outage. The store returns only its first error.
+func (b *deleteBatcher) logUnanswered(left []keyRequest, err error) {
+	if len(left) == 0 {
+		return
+	}
+	b.log(left[0], unknown, err)
+	if err != nil {
+		err = fmt.Errorf("it is one of %d keys that failed in one request, whose first error is: %w", len(left), err)
+	}
+	for _, request := range left[1:] {
+		b.driver.log.logFailing(new(core.Delete(core.Obj{Store: b.name, Key: request.key})), unknown, err)
+	}
 }
 
 func (b *deleteBatcher) log(request keyRequest, r core.Reply, err error) {

@@ -20,6 +20,8 @@ type Incidents struct {
 	mu     sync.Mutex
 	all    map[string]*incident
 	causes map[string]cause // of the last failure of each store, and of etcd
+
+	failing failingObjects
 }
 
 // incident is what has not answered lately, and when.
@@ -72,12 +74,12 @@ func (i *Incidents) Hear(log *slog.Logger, op *core.Op, r core.Reply, err error)
 	}
 	i.noteCause(what, r, err)
 	if bringsBytes(op) && r.Val == "" { // else the store refused nothing
-		defer i.hearWrite(log, what, r, err)
+		defer i.hearWrite(log, op, r, err)
 	}
 	switch {
 	case r.Outcome == core.NoSpace:
 		i.answer(log, what)
-		return i.fail(log, MetastoreSpace, err)
+		return i.fail(log, MetastoreSpace, op, err)
 	case r.Outcome != core.Unknown:
 		i.answer(log, what)
 		if puts(op) && (r.Outcome == core.OK || r.Outcome == core.Conflict) { // space is asked for before anything is compared
@@ -86,7 +88,7 @@ func (i *Incidents) Hear(log *slog.Logger, op *core.Op, r core.Reply, err error)
 	case errors.Is(err, context.Canceled): // whoever asked has ended
 		return true
 	case err != nil:
-		return i.fail(log, what, err)
+		return i.fail(log, what, op, err)
 	}
 	return false
 }
@@ -106,12 +108,13 @@ func bringsBytes(op *core.Op) bool {
 }
 
 // hearWrite takes note of the answer to a write.
-func (i *Incidents) hearWrite(log *slog.Logger, store string, r core.Reply, err error) {
+func (i *Incidents) hearWrite(log *slog.Logger, op *core.Op, r core.Reply, err error) {
+	store := string(op.Store)
 	switch {
 	case errors.Is(err, context.Canceled):
 	case r.Outcome == core.Refused || r.Outcome == core.Unknown && err != nil:
 		if !slices.Contains(i.Away(), store) { // else that says it all
-			i.fail(log, WritesTo(store), err)
+			i.fail(log, WritesTo(store), op, err)
 		}
 	case r.Outcome != core.Unknown:
 		i.answer(log, WritesTo(store))
@@ -123,7 +126,7 @@ func puts(op *core.Op) bool {
 	return slices.ContainsFunc(op.Txn, func(w core.Write) bool { return isPut(w) || w.Verb == core.VPutLeased })
 }
 
-func (i *Incidents) fail(log *slog.Logger, what string, err error) (told bool) {
+func (i *Incidents) fail(log *slog.Logger, what string, op *core.Op, err error) (told bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.all == nil {
@@ -141,6 +144,9 @@ func (i *Incidents) fail(log *slog.Logger, what string, err error) (told bool) {
 		if what == MetastoreSpace {
 			log.Error("the metastore has no space: work that writes to it waits", "advice", remedy.MakeRoom, "requests", x.unanswered, "err", err)
 		} else {
+			if !op.IsMeta() { // A quiet store may have been asked for nothing but one failing object.
+				log = log.With("key", op.Key)
+			}
 			log.Error("an outage begins: "+DescribeOutage(what), "of", what, "requests", x.unanswered, "since", x.first.Format(time.RFC3339), "err", err)
 		}
 	}
@@ -170,6 +176,8 @@ func (i *Incidents) Forget(store core.Store) {
 	defer i.mu.Unlock()
 	delete(i.all, string(store))
 	delete(i.all, WritesTo(string(store)))
+	delete(i.failing.waiting, string(store))
+	delete(i.failing.waiting, WritesTo(string(store)))
 }
 
 // Away lists what is away now.

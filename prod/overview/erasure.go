@@ -130,7 +130,7 @@ func (o *Overview) tellRemains(ctx context.Context, e *Explanation, dead deadRec
 	if err := o.remainsInObjects(ctx, all, dead.isIn, note); err != nil || last.At == 0 {
 		return "", err
 	}
-	last.Stalled, last.Delays = stalled, slices.Concat(last.Delays, all.Stalls)
+	last.Stalled, last.Delays = stalled || len(all.Stalls) > 0, slices.Concat(last.Delays, all.Stalls)
 	e.tell(last.At, "the last slot or object that may have those bytes is deleted")
 	o.tellDelays(e, all, last)
 	return "bytes may remain " + last.Until(), nil
@@ -138,6 +138,11 @@ func (o *Overview) tellRemains(ctx context.Context, e *Explanation, dead deadRec
 
 // remainsInObjects estimates the end of each such settled object that a marker watches.
 func (o *Overview) remainsInObjects(ctx context.Context, all *outlook, isIn func(*keys.Settled) bool, note func(erasure.Estimate)) error {
+	var failed failures
+	if err := o.failuresAtObjects(ctx, &failed, isIn); err != nil {
+		return err
+	}
+	all.Stalls = append(all.Stalls, failed.lines()...)
 	visit := func(r core.Row) error {
 		_, marker, notParked := keys.ParsePark(r.Key)
 		if notParked != nil {
@@ -147,8 +152,8 @@ func (o *Overview) remainsInObjects(ctx context.Context, all *outlook, isIn func
 		if object, err := keys.ParseSettled(due.Object); err != nil || !isIn(&object) {
 			return nil
 		}
-		at, failures := o.ripe(&due, r)
-		if notParked == nil || failures > 0 {
+		at, _ := o.ripe(&due, r)
+		if notParked == nil {
 			all.Stalls = append(all.Stalls, "the duty "+due.Queue.String()+" has failed at one of its objects: see "+
 				o.Spell.Command("nova status"))
 			all.Stalls = slices.Compact(all.Stalls)
@@ -183,6 +188,7 @@ func (o *Overview) remainsInSlots(ctx context.Context, all *outlook, writtenBy c
 	if err != nil {
 		return err
 	}
+	var failed failures
 	for _, id := range order {
 		c := chains[id]
 		isOld := func(slot uint64) bool { return o.mayPrecede(ctx, id, c, slot, writtenBy) }
@@ -194,6 +200,9 @@ func (o *Overview) remainsInSlots(ctx context.Context, all *outlook, writtenBy c
 		}
 		if !isOld(c.trim.Trimmed) {
 			continue
+		}
+		if err := o.failuresAtChain(ctx, &failed, keys.TrimCheck, id); err != nil {
+			return err
 		}
 		begun := c.trim.RewrittenAt == format.DeletionBegun
 		switch {
@@ -219,6 +228,8 @@ func (o *Overview) remainsInSlots(ctx context.Context, all *outlook, writtenBy c
 			if m.Parked || m.Missing != 0 {
 				all.Stalls = slices.Compact(append(all.Stalls, "slots of that time cannot be rewritten: see "+
 					o.Spell.Command("nova lost ls")+" and "+o.Spell.Command("nova parked ls")))
+			} else if due, err := keys.ParseDue(r.Key); err == nil {
+				failed.note(due, r)
 			}
 			note(all.Slots(m.Ready))
 			return nil
@@ -227,6 +238,7 @@ func (o *Overview) remainsInSlots(ctx context.Context, all *outlook, writtenBy c
 			return err
 		}
 	}
+	all.Stalls = append(all.Stalls, failed.lines()...)
 	return nil
 }
 

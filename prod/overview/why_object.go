@@ -22,6 +22,11 @@ func (o *Overview) whySlot(ctx context.Context, star string, epoch, slot uint64)
 		return e, err
 	}
 	c := all[chainID{star, epoch}]
+	if c != nil {
+		if err := o.tellSlotFailures(ctx, &e, chainID{star, epoch}, c, slot); err != nil {
+			return e, err
+		}
+	}
 	switch {
 	case c == nil:
 		if o.tellStray(ctx, &e, key) {
@@ -233,6 +238,9 @@ func (o *Overview) tellStanding(ctx context.Context, e *Explanation, at core.Obj
 		written, _ := store.Written(ctx, at.Key) // 0: the store does not say
 		e.tell(written, "store %s has it: %s", at.Store, Bytes(r.Size))
 		e.stands(written)
+		if _, err := store.Do(ctx, core.ReadTail(at, 1), nil); err != nil && r.Size > 0 { // No row notes a failed read.
+			e.tell(0, "store %s fails to read it: %v", at.Store, err)
+		}
 	}
 }
 
@@ -272,6 +280,9 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 	}
 	if !e.Found {
 		e.tell(0, "no ref of the stream names it")
+	}
+	if err := o.tellObjectFailures(ctx, &e, &k); err != nil {
+		return e, err
 	}
 	store := o.Identity().Home()
 	watched, err := o.tellWatchers(ctx, &e, &k, &store)

@@ -149,11 +149,13 @@ func (o *Overview) tellRecords(ctx context.Context, e *Explanation, id uint64, s
 	}
 	var slots, objects, lost int64
 	var inSlots, settled int64
+	var named slotSet
 	from, end := keys.RefRange(id, 0)
 	exact, err := o.sample(ctx, from, end, mostRefs, func(r core.Row, _ float64) {
 		ref, _ := format.DecodeRef(r.Val)
 		for i := range ref.Spans {
 			slots, inSlots = slots+1, inSlots+ref.Spans[i].Chunk.Len
+			named.add(chainID{ref.Star, ref.Epoch}, ref.Spans[i].Slot)
 		}
 		for i := range ref.Entries {
 			if x := &ref.Entries[i]; x.Lost {
@@ -173,6 +175,9 @@ func (o *Overview) tellRecords(ctx context.Context, e *Explanation, id uint64, s
 	e.tell(0, "it has %s in %s of its own, and %s in slots, to be rewritten%s", Bytes(settled), count(objects, "object", "objects"), Bytes(inSlots), more)
 	if lost > 0 {
 		e.tell(0, "%s lost, as an operator accepted", count(lost, "record is", "records are"))
+	}
+	if err := o.tellStreamFailures(ctx, e, id, &named); err != nil {
+		return err
 	}
 	w, found, err := decoded(ctx, o, keys.Writer(id), format.DecodeWriter)
 	if err == nil && found {
