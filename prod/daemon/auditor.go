@@ -52,6 +52,14 @@ type Auditor struct {
 	err    error
 }
 
+// FetchCacheBytes returns the memory that the fetch cache of the newest auditor uses, or 0 if that has ended.
+func (c *Cluster) FetchCacheBytes() int64 {
+	if cache := c.auditing.fetchCache.Load(); cache != nil {
+		return cache.Used()
+	}
+	return 0
+}
+
 // StartAuditor starts an auditor. It runs until Close or Kill, or its machine
 // breaks a contract; Done says so.
 func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
@@ -73,7 +81,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	if a.diary, err = auditlog.New(c.checkedMeta(), &c.Dials, c.now, cfg.ID, log); err != nil {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
-	staging, pauses := newStaging(&cfg, log), newPauseCopies()
+	staging, pauses, cache := newStaging(&cfg, log), newPauseCopies(), exec.NewCache(cfg.Cache)
 	a.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) {
 		count := o.OnNote
 		o.OnNote = func(n core.Note) { count(n); a.diary.Note(n); c.auditing.note(a.diary.Process, n, a.diary.While) }
@@ -86,7 +94,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		}
 		// An era that begins looks up thousands of streams. Few at a time leave etcd to the appends.
 		o.Widths.Gets, o.Widths.Scans = 2, max(4, c.Dials.MemberWidth/2)
-		o.Cache = exec.NewCache(cfg.Cache)
+		o.Cache = cache
 		o.Cache.StageIn(staging)
 		yielding := &pressure.Yielding{Metastore: o.Meta, Gauge: &c.pressure, AtMost: time.Duration(c.Dials.PollEvery) * time.Millisecond / 20}
 		yielding.IsBehind = a.diary.IsBehind
@@ -117,8 +125,10 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel
 	c.running.add(ctx, "auditor "+cfg.ID)
+	c.auditing.fetchCache.Store(cache)
 	go func() {
 		defer close(a.done)
+		defer c.auditing.fetchCache.CompareAndSwap(cache, nil)
 		defer staging.Close()
 		defer c.auditing.end(a.host.env.Process)
 		// Beside it, what makes it prompt; a breach of the machine's contract ends that too.

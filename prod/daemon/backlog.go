@@ -14,6 +14,7 @@ import (
 	"nova/core/duty"
 	"nova/core/keys"
 	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/exec"
 	"nova/prod/internal/streak"
 	"nova/prod/internal/usage"
 )
@@ -113,7 +114,8 @@ type auditing struct {
 	oldest    map[string]*[keys.Queues]auditlog.Overdue // of each process
 	diaries   map[string]*auditlog.Diary
 
-	backupOvertaken atomic.Bool // by compaction, at the last attempt
+	backupOvertaken atomic.Bool                // by compaction, at the last attempt
+	fetchCache      atomic.Pointer[exec.Cache] // of the newest auditor, while it runs
 }
 
 // note hears what an auditor notes of a queue.

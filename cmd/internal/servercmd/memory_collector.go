@@ -75,11 +75,36 @@ func (h heapSize) nextLimit(l heapLimit) int64 {
 	return min(max(min(int64(h.limit), l.most)+lacking, l.usual), l.most)
 }
 
-// heapPercent returns core.Space.Heap as the last collection found it. A raised limit does not lower it.
-func heapPercent() int64 {
-	h := measureHeap()
-	if own := ownLimit.Load(); own != nil {
-		h.limit = uint64(own.usual)
+// heapGauge measures core.Space.Heap. A fetch cache beyond its share has room of its own in the limit. So that room
+// counts neither as used when the cache is full, nor as free when it is empty.
+type heapGauge struct {
+	cacheShare, extraCache int64 // bytes of the fetch cache: within --memory-mib, and on top
+
+	extraUsed atomic.Int64 // of extraCache, at the last collection
+}
+
+// followCache notes the size of the fetch cache after each collection, because an idle server's live heap is
+// minutes old. A collection may still have found what the cache dropped while it ran, so the larger of two sizes counts.
+func (g *heapGauge) followCache(used func() int64) (stop func()) {
+	var stopped atomic.Bool
+	var before int64
+	if g.extraCache > 0 {
+		afterEachCollection(func() bool {
+			now := min(max(used()-g.cacheShare, 0), g.extraCache)
+			g.extraUsed.Store(max(before, now))
+			before = now
+			return !stopped.Load()
+		})
 	}
-	return int64(100 * h.live / max(h.limit, 1))
+	return func() { stopped.Store(true) }
+}
+
+// percent returns core.Space.Heap as the last collection found it. A raised limit does not lower it.
+func (g *heapGauge) percent() int64 { return g.percentOf(measureHeap(), ownLimit.Load()) }
+
+func (g *heapGauge) percentOf(h heapSize, own *heapLimit) int64 {
+	if own == nil { // GOMEMLIMIT must cover the whole cache.
+		return int64(100 * h.live / max(h.limit, 1))
+	}
+	return 100 * max(int64(h.live)-g.extraUsed.Load(), 0) / max(own.usual-g.extraCache, 1)
 }

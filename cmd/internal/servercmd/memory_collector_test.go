@@ -47,6 +47,28 @@ func TestTheLimitRisesOnlyWhileTheCollectorLacksRoom(t *testing.T) {
 	}
 }
 
+// The server has --memory-mib 512 and --fetch-cache-mib 640.
+func TestAFetchCacheOnTopIsNoShortageAndHidesNone(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct {
+		name         string
+		cache, other int64
+		limit        *heapLimit
+		want         int64
+	}{
+		{"a full cache on an idle server", 640, 24, &heapLimit{usual: 928 * mib}, 25},
+		{"an empty cache beside many rows", 0, 264, &heapLimit{usual: 928 * mib}, 75},
+		{"a full cache beside many rows", 640, 200, &heapLimit{usual: 928 * mib}, 75},
+		{"a full cache under GOMEMLIMIT", 640, 160, nil, 80},
+	} {
+		g := &heapGauge{cacheShare: 64 * mib, extraCache: 576 * mib}
+		g.followCache(func() int64 { return c.cache * mib })()
+		if got := g.percentOf(heapSize{live: uint64(c.cache+c.other) * mib, limit: 1000 * mib}, c.limit); got != c.want {
+			t.Errorf("%s: the heap is at %d%%, want %d%%", c.name, got, c.want)
+		}
+	}
+}
+
 func TestRecordsAreLiveAndNotScanned(t *testing.T) {
 	records := make([]byte, 64<<20)
 	runtime.GC()

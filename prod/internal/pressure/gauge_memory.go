@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"time"
 
 	"nova/core"
@@ -64,7 +65,7 @@ func (g *Gauge) WatchHeap(ctx context.Context, heap func() int64, log *slog.Logg
 		case !warned && s.Heap >= core.ShortOfMemory:
 			warned = true
 			log.Warn("the server is short of memory: it becomes slow, and refuses some appends if rewrites can make room",
-				"advice", moreMemory(s), "heap_percent", s.Heap, "span_rows", s.SpanRows)
+				"advice", moreOwnMemory(s), "heap_percent", s.Heap, "span_rows", s.SpanRows)
 		case warned && s.Heap < needsRewrites:
 			warned = false
 			log.Info("the server has enough memory again", "heap_percent", s.Heap)
@@ -76,12 +77,25 @@ func moreMemory(s core.Space) string {
 	return fmt.Sprintf("raise --memory-mib to %d, or move to PostgreSQL", 2*s.MostRows/RowsPerMiB)
 }
 
-// MemoryProblem names a shortage of memory and its remedy, or returns "".
+// moreOwnMemory is the advice for this process. Go's variable overrides the limit that --memory-mib would set.
+func moreOwnMemory(s core.Space) string {
+	if os.Getenv("GOMEMLIMIT") != "" {
+		return "raise or unset GOMEMLIMIT, which sets the limit of the heap, or move to PostgreSQL"
+	}
+	return moreMemory(s)
+}
+
+func shortage(s core.Space) string {
+	return fmt.Sprintf("the server is short of memory (its heap, with the metastore's rows, is at %d%% of the limit)", s.Heap)
+}
+
+// MemoryProblem names a shortage of memory and its remedy, or returns "". It is for another process, which does not
+// know the server's environment.
 func MemoryProblem(s core.Space) string {
 	if s.Heap < core.ShortOfMemory {
 		return ""
 	}
-	return fmt.Sprintf("the server is short of memory (its heap, with the metastore's rows, is at %d%% of the limit): %s", s.Heap, moreMemory(s))
+	return shortage(s) + ": if the server has GOMEMLIMIT, raise that; otherwise " + moreMemory(s)
 }
 
 // AdmitRow returns why there is no memory for an append, or nil. It calls addsRow only while memory is short.
@@ -92,7 +106,7 @@ func (g *Gauge) AdmitRow(sender tenant.ID, addsRow func() bool) error {
 	if !g.memory.slowsAppends(now, s) || !addsRow() || g.memory.admit(now, s, sender) {
 		return nil
 	}
-	return fmt.Errorf("nothing was appended, so retry when rewrites have made room; %s", MemoryProblem(s))
+	return fmt.Errorf("nothing was appended, so retry when rewrites have made room; %s: %s", shortage(s), moreOwnMemory(s))
 }
 
 // OverloadAdvice says what gives an overloaded server more capacity.
@@ -101,7 +115,7 @@ func (g *Gauge) OverloadAdvice() string {
 	case s.MostRows == 0:
 		return "add servers"
 	case s.Heap >= core.ShortOfMemory:
-		return moreMemory(s)
+		return moreOwnMemory(s)
 	}
 	return "give the server more processors"
 }
