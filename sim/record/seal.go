@@ -29,9 +29,10 @@ func checkedBody(text []byte) (body []byte, err error) {
 	if err := checkVersion(string(first)); err != nil {
 		return nil, err
 	}
-	at := bytes.LastIndexByte(bytes.TrimSuffix(text, []byte("\n")), '\n') + 1
-	before, last := text[:at], string(text[at:])
-	if sum, ok := strings.CutPrefix(last, "end "); !ok || len(sum) != 9 || sum[8] != '\n' {
+	text = bytes.TrimSpace(text) // A pasted record may lack its last newline, or have empty lines after it.
+	at := bytes.LastIndexByte(text, '\n') + 1
+	before, last := text[:at], string(text[at:])+"\n"
+	if sum, ok := strings.CutPrefix(last, "end "); !ok || len(sum) != 9 {
 		return nil, fmt.Errorf("it has no end: its last line is %s, and not one with a checksum", clipped(strings.TrimSuffix(last, "\n")))
 	}
 	if want := LastLine(before); last != want {

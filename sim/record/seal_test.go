@@ -52,7 +52,7 @@ func TestRecordRefuses(t *testing.T) {
 		"a newer version":    {strings.Replace(good, record.Version, "nova-record 12", 1), "of a newer version, 12"},
 		"a long line":        {strings.Repeat("x", 5000), "(5000 bytes)"},
 		"no end":             {good[:strings.LastIndex(good, "end ")], "has no end"},
-		"half an end":        {strings.TrimSuffix(good, "\n"), "has no end"},
+		"half an end":        {good[:len(good)-4], "has no end"},
 		"more after the end": {good + "more\n", "has no end"},
 		"a second end":       {good + good[strings.LastIndex(good, "end "):], "damaged, or was edited"},
 		"a long word":        {sealed(strings.Replace(good, " land ", " "+strings.Repeat("y", 5000)+" ", 1)), "… ("},
@@ -89,6 +89,16 @@ func TestRecordRefuses(t *testing.T) {
 		b[i] ^= 1
 		if _, err := record.Decode(b); !errors.Is(err, record.ErrText) {
 			t.Errorf("bit 0 of byte %d flips, and it reads: %v", i, err)
+		}
+	}
+}
+
+func TestAPastedRecordMayEndInAnyWhiteSpace(t *testing.T) {
+	good := record.Run(sim.Config{Seed: 3, Effects: 50, Instant: true, Scene: clients.Nova}).Record.Encode()
+	for _, end := range []string{"", "\n\n", " \r\n\t\n"} {
+		pasted, err := record.Decode([]byte(strings.TrimSuffix(string(good), "\n") + end))
+		if err != nil || !bytes.Equal(pasted.Encode(), good) {
+			t.Errorf("a record that ends with %q is refused, or is another one: %v", end, err)
 		}
 	}
 }
