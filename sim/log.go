@@ -187,8 +187,9 @@ type Event struct {
 	Role      string    // of the process at Path: see Proc.Role
 	Met       Cause     // the faults that the effect has met
 	Objection string    // of the guard to the effect, if it is the run's first
-	Passed    []string  // of "reply", and in a trial: the steps that machines passed in the turn with the reply
-	Trial     []*Event  // of "trial": the effects on the copy of the world
+	Passed    []string  // of "reply" and "panic", and in a trial: the steps that the effect's machines passed in the turn
+	Trial     []*Event  // of "trial", and of a "panic" in one: the effects on the copy of the world
+	Callers   []string  // of "panic": the source line and the function of each, the innermost first
 }
 
 // tellWatcher hands an event to Config.Watch, if it is set.
@@ -221,8 +222,10 @@ func (s *Sim) effectEvent(of *Effect, what, text string) *Event {
 }
 
 // passedSteps names the steps of the last turn, also those that leave their effects to another machine.
-func passedSteps(x *core.Exchange) (names []string) {
-	for _, step := range x.PassedSteps() {
+func passedSteps(x *core.Exchange) []string { return stepNames(x.PassedSteps()) }
+
+func stepNames(steps []uint32) (names []string) {
+	for _, step := range steps {
 		names = append(names, boundaries.StepName(step))
 	}
 	return names

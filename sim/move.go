@@ -187,10 +187,11 @@ func (s *Sim) deliverReply(e *Effect) {
 	}
 	told := s.logReply(e)
 	p.exchange.Now = p.Clock()
+	s.turn.next = told
 	s.takeTurn(p, p.exchange.Deliver(e.Path, e.reply))
 	s.checkResend(e)
 	if told != nil {
-		told.After, told.Passed, told.Broke = s.processState(p), passedSteps(&p.exchange), s.isBrokenInRun()
+		told.After, told.Broke = s.processState(p), s.isBrokenInRun()
 	}
 	if s.cutsAtMark(p, e) {
 		s.cutAtMark(p, e)

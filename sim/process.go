@@ -33,6 +33,8 @@ type Proc struct {
 	trouble  trouble
 	failure  failure
 
+	lastSteps []uint32 // that its gate's machines passed in its last turn, if anybody watches
+
 	settledSources map[core.Path]int // that each rewrite has read: see followMerge; never ranged over
 
 	session      string // under which the metastore keeps the process's leased rows; "": none now
@@ -72,7 +74,7 @@ func (s *Sim) StartProcess(a Actor) *Proc {
 	s.keepAlive(p)
 	p.root = a.NewMachine(p)
 	if _, isolated := a.(Isolated); s.NewGate != nil && !isolated {
-		p.gate = s.NewGate(p, p.root)
+		p.gate = s.NewGate(p, s.behindGate(p.root))
 	}
 	s.Logf(p, "start", "")
 	p.exchange.Now = p.Clock()
@@ -98,7 +100,9 @@ func (s *Sim) takeTurn(p *Proc, t core.Turn) {
 	if p.gate != nil {
 		root = p.gate
 	}
+	s.beginTurn(p)
 	done := root.Step(t)
+	s.endTurn()
 	s.Count.Turns++
 	if !p.exchange.Consumed() {
 		s.BreakLaw(law.Contract, "%s: the machine did not take the reply at %s: it has dropped the part of itself that asked", p.Name, p.exchange.Event.Path)

@@ -2,12 +2,12 @@ package sim
 
 import (
 	"fmt"
-	"runtime/debug"
 	"strings"
 
 	"nova/core"
 	"nova/core/law"
 	"nova/faults"
+	"nova/internal/failures"
 )
 
 // Report is the result of a run.
@@ -24,6 +24,8 @@ type Report struct {
 	Tape          []uint32     // every choice of the run
 	StruckAims    []faults.Aim // aims with which another run is struck as this one was; only if crash points were counted
 	AtTarget      int          // how many faults Config.At has injected
+	Strikes       [2]int       // how many faults each aim of Plan has injected
+	PanicLine     string       // the source line of the panic that ended the run: "core/duty/gc.go:88"; "": none did
 
 	given Config
 }
@@ -34,28 +36,34 @@ func (s *Sim) report() *Report {
 	if s.objection != nil {
 		objection = &s.objection.breach
 	}
-	return &Report{Seed: s.Seed, Plan: s.Plan, Breach: s.breach, Objection: objection, Count: s.Count, Lines: s.lines, Sum: s.fingerprint, Duration: s.now - s.began, FaultsEndedAt: s.faultsEndedAt, Tape: s.tape.DrawnChoices(), StruckAims: s.struckAims, AtTarget: s.injectedAtTarget(), given: s.given}
+	return &Report{Seed: s.Seed, Plan: s.Plan, Breach: s.breach, Objection: objection, Count: s.Count, Lines: s.lines, Sum: s.fingerprint, Duration: s.now - s.began, FaultsEndedAt: s.faultsEndedAt, Tape: s.tape.DrawnChoices(), StruckAims: s.struckAims, AtTarget: s.injectedAtTarget(),
+		Strikes: [2]int{int(s.aimStrikes[0].struck), int(s.aimStrikes[1].struck)}, PanicLine: s.panicLine, given: s.given}
 }
 
 // Again returns the command that makes the run again.
 func (r *Report) Again() string {
 	s := fmt.Sprintf("go test ./sim -run TestSeed -seed %d -v", r.Seed)
-	if r.given.Plan != nil || r.given.At != (faults.Aim{}) {
-		s += fmt.Sprintf(" -plan %q", r.Plan.String())
+	return strings.TrimSpace(s + " " + r.given.testFlags(&r.Plan))
+}
+
+// testFlags returns the flags with which TestSeed makes the run of a configuration. The plan is that of the run.
+func (c *Config) testFlags(plan *faults.Plan) (s string) {
+	if c.Plan != nil || c.At != (faults.Aim{}) {
+		s += fmt.Sprintf(" -plan %q", plan.String())
 	}
-	if r.given.Effects > 0 {
-		s += fmt.Sprintf(" -effects %d", r.given.Effects)
+	if c.Effects > 0 {
+		s += fmt.Sprintf(" -effects %d", c.Effects)
 	}
-	if r.given.Restores {
+	if c.Restores {
 		s += " -restores"
 	}
-	if r.given.NoBackups {
+	if c.NoBackups {
 		s += " -no-backups"
 	}
-	if r.given.Instant {
+	if c.Instant {
 		s += " -instant"
 	}
-	return s
+	return strings.TrimSpace(s)
 }
 
 // Missing lists what never happened in the run.
@@ -66,28 +74,26 @@ func (r *Report) Missing() []string { return r.Count.Missing() }
 func Guarded(c Config) (r *Report) {
 	s := New(c)
 	defer func() {
-		if p := recover(); p != nil {
-			s.breach = &law.Breach{Law: law.Contract, What: oneLine(fmt.Sprintf("panic: %v %s", p, innermostCoreFrame(debug.Stack())))}
-			s.Logf(nil, "BREACH", "%s", s.breach)
+		if cause := recover(); cause != nil {
+			s.failForPanic(cause, failures.PanicCallers())
 			r = s.report()
 		}
 	}()
-	if c.Scene != nil {
-		c.Scene(s)
-	}
-	s.run()
+	s.play()
 	return s.report()
 }
 
-// innermostCoreFrame returns where in the core a stack stands: "at core/…/file.go:line".
-func innermostCoreFrame(stack []byte) string {
-	for l := range strings.Lines(string(stack)) {
-		if strings.Contains(l, "/core/") && strings.Contains(l, ".go:") {
-			at, _, _ := strings.Cut(strings.TrimSpace(l), " ")
-			return "at " + at[strings.Index(at, "/core/")+1:]
-		}
+// play sets the scene, and makes the run. If the run never ends or kills its process, Go's stack dump names its seed.
+func (s *Sim) play() {
+	options := "recorded or given choices"
+	if s.given.Tape == nil {
+		options = s.given.testFlags(&s.Plan)
 	}
-	return ""
+	failures.UnderSeed(s.Seed, options, func() {
+		if s.Scene != nil {
+			s.Scene(s)
+		}
+		s.NoteInput(s.Dials)
+		s.run()
+	})
 }
-
-func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }

@@ -15,6 +15,10 @@ type trial struct {
 	machines int
 	inFlight map[core.Path]*Event
 	objected *core.Effect // until its event is made
+
+	// Of the last machine, once it has taken its first turn.
+	exchange *core.Exchange
+	duty     string
 }
 
 // BeginTrial says that a copy of the world is judged until end is called. A violation or an objection in
@@ -36,9 +40,11 @@ func (s *Sim) BeginTrial() (end func()) {
 
 // TrialExchange returns the exchange of a new machine on a copy of the world.
 func (s *Sim) TrialExchange(now core.Ms) core.Exchange {
+	s.latestTrial = s.trial
 	if s.trial == nil {
 		return core.Exchange{Now: now}
 	}
+	s.trial.exchange, s.trial.duty = nil, ""
 	s.trial.machines++
 	s.trial.inFlight = map[core.Path]*Event{}
 	return core.Exchange{Now: now, Number: boundaries.StepNumber}
@@ -51,6 +57,7 @@ func (s *Sim) TrialTurn(x *core.Exchange, duty string, changes []world.Change) {
 	if t == nil {
 		return
 	}
+	t.exchange, t.duty = x, duty
 	if e := t.inFlight[x.Event.Path]; e != nil {
 		delete(t.inFlight, x.Event.Path)
 		e.What, e.Reply, e.Changes, e.Passed = "land", new(x.Event.Reply), slices.Clone(changes), passedSteps(x)

@@ -12,8 +12,8 @@ import (
 )
 
 // faultAims returns the aims that make another run strike where a record's run was struck.
-func faultAims(rec *record.Record, scene func(*sim.Sim)) []faults.Aim {
-	return record.Repeat(rec, sim.Config{Scene: scene, Cover: true, Instant: !reachesCalm(rec)}).StruckAims
+func (s *search) faultAims(rec *record.Record) []faults.Aim {
+	return s.repeat(rec, sim.Config{Scene: s.options.Scene, Cover: true, Instant: !reachesCalm(rec)}).StruckAims
 }
 
 // readableEvents is the size of a record that other runs may improve only in the first tenth of the budget.
@@ -60,7 +60,7 @@ func (s *search) beginOtherRun(o *otherRuns) bool {
 		return s.begin(s.thinned(o.rec))
 	}
 	if s.aims == nil {
-		s.aims = append([]faults.Aim{}, faultAims(o.rec, s.options.Scene)...)
+		s.aims = append([]faults.Aim{}, s.faultAims(o.rec)...)
 	}
 	plan := o.plan
 	if s.rng.IntN(4) > 0 {
@@ -72,7 +72,8 @@ func (s *search) beginOtherRun(o *otherRuns) bool {
 		s.resemble(&c, o.rec)
 	}
 	s.runs++
-	if b := sim.Guarded(c).Breach; b == nil || b.Law != o.rec.Breach.Law || opening(b) != opening(o.rec.Breach) {
+	r := unlessAbandoned(s, func() *sim.Report { return sim.Guarded(c) })
+	if r == nil || r.Breach == nil || r.Breach.Law != o.rec.Breach.Law || opening(r.Breach) != opening(o.rec.Breach) {
 		o.effects = min(mostEffects, o.effects+o.effects/16)
 		return false
 	}

@@ -5,7 +5,8 @@
 // Without a line, the replay takes the default: no fault strikes, a process runs on as
 // long as it can, the oldest effect goes first. A piece stays out if the run without it
 // breaks the same law. Anything that is left over breaks law 8; so for law 8 the same
-// kind of thing must be left over, and an auditor must be there to do the work.
+// kind of thing must be left over, and an auditor must be there to do the work. A panic must stay
+// at its source line, and no other violation becomes a panic.
 //
 // It also drops streams and chains of the origin, process lifetimes, chunks and skew, and finally tries
 // removing pairs and moving faults. For invariant 8 it waits only a sixth of the drain period, and
@@ -16,6 +17,7 @@
 package shrink
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -45,6 +47,9 @@ type Options struct {
 	Accept func(*law.Breach) bool
 
 	Now func() time.Time // measures the budget; nil: time.Now
+
+	// Stop ends the search when it is closed, as the end of the budget does; it may be nil.
+	Stop <-chan struct{}
 }
 
 // Size counts the lines of a record by what they say.
@@ -102,7 +107,9 @@ func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int,
 	s := &search{options: o, until: o.Now().Add(o.Budget), rng: rand.New(rand.NewPCG(rec.Seed, 0))}
 	end := s.until
 	s.smallest = SizeOf(rec).lines()
-	if !s.begin(rec) {
+	if began := s.begin(rec); s.panicLine == nil {
+		return nil, nil, s.runs, fmt.Errorf("interrupted before the replay of seed %d had ended: %w", rec.Seed, context.Canceled)
+	} else if !began {
 		return nil, s.bestReport, s.runs, ErrHolds
 	}
 	if rec.Origin == nil { // Other seeds begin in an empty cluster.
@@ -113,7 +120,7 @@ func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int,
 	if !reachesCalm(small) {
 		// The search has ended each run with its faults. So must the replay if no auditor is there to drain the
 		// work, or if the run would go on from the guard's objection to another violation.
-		whole := record.Repeat(small, sim.Config{Scene: o.Scene})
+		whole := s.repeat(small, sim.Config{Scene: o.Scene})
 		if hasAuditor(small) && isSameBreach(whole, small) {
 			report = whole
 		} else {
@@ -122,7 +129,11 @@ func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int,
 	}
 	// The record must announce the checksum and the breach of its own replay.
 	small.Sum, small.Breach = report.Sum, report.Breach
-	if o.Log != nil && o.Now().After(end) {
+	switch {
+	case o.Log == nil:
+	case s.isStopped():
+		_, _ = fmt.Fprintln(o.Log, "the search was interrupted: shrink the result again to continue it")
+	case o.Now().After(end):
 		_, _ = fmt.Fprintf(o.Log, "the time of %s has run out: shrink the result again, or give a larger --budget\n", o.Budget)
 	}
 	return small, report, s.runs, nil
@@ -204,6 +215,8 @@ type search struct {
 	aims     []faults.Aim // make another run strike where the record's run was struck
 	runs     int
 	smallest int // the lines of the smallest record that was logged
+
+	panicLine *string // of the first replay, which all others must share; nil: that has not ended
 	reduction
 }
 
@@ -236,13 +249,27 @@ func (s *search) verifyBest() {
 	s.best, s.bestReport = s.verified, s.verifiedReport
 }
 
-func (s *search) isOver() bool { return s.runs >= s.options.Runs || s.options.Now().After(s.until) }
+func (s *search) isOver() bool {
+	return s.runs >= s.options.Runs || s.options.Now().After(s.until) || s.isStopped()
+}
 
 func (s *search) run(r *record.Record) *record.Report {
 	s.runs++
-	c := sim.Config{Scene: s.options.Scene, Instant: !reachesCalm(r), Patience: s.patience}
-	x := record.Repeat(r, c)
-	if x.Breach != nil && s.options.Accept != nil && !s.options.Accept(x.Breach) {
+	return s.repeat(r, sim.Config{Scene: s.options.Scene, Instant: !reachesCalm(r), Patience: s.patience})
+}
+
+// repeat replays a record. The report has no violation if the run has that of another bug, or was abandoned.
+func (s *search) repeat(r *record.Record, c sim.Config) *record.Report {
+	copied := *r // An abandoned run goes on reading it.
+	x := unlessAbandoned(s, func() *record.Report { return record.Repeat(&copied, c) })
+	if x == nil {
+		return &record.Report{Report: &sim.Report{}}
+	}
+	if s.panicLine == nil { // The line in the record's message may be that of an earlier build.
+		s.panicLine = &x.PanicLine
+	}
+	refused := x.Breach != nil && s.options.Accept != nil && !s.options.Accept(x.Breach)
+	if refused || x.PanicLine != *s.panicLine {
 		x.Breach = nil
 	}
 	return x

@@ -69,11 +69,17 @@ func (s *Story) findLead(all, trial []*sim.Event) int {
 	if i < 0 {
 		return -1
 	}
-	mutations, began := JobOf(all[:i+1])
-	j := jobOf(all[i])
-	s.Job = mutations
-	s.lead = lead{found, all[i], slices.DeleteFunc(slices.Clone(all[began+1:i+1]), func(e *sim.Event) bool { return !j.has(e) })}
+	s.followJob(all[:i+1], found)
 	return i
+}
+
+// followJob makes the job of the last event the story's.
+func (s *Story) followJob(all []*sim.Event, found finding) {
+	last := all[len(all)-1]
+	mutations, began := JobOf(all)
+	j := jobOf(last)
+	s.Job = mutations
+	s.lead = lead{found, last, slices.DeleteFunc(slices.Clone(all[began+1:]), func(e *sim.Event) bool { return !j.has(e) })}
 }
 
 // lastWork returns the index of the last effect that is about a subject or changes a row of it, or -1.

@@ -1,6 +1,7 @@
 package story
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"nova/internal/failures"
 	"nova/sim"
 	"nova/sim/internal/cputime"
 	"nova/sim/record"
@@ -37,6 +39,11 @@ func Replay(out, log io.Writer, path string, scene func(*sim.Sim)) error {
 // Shrink writes a shorter record of the same breach into another file, and prints the story.
 // It fails with shrink.ErrHolds if the replay of the record does not break the law any more.
 func Shrink(out io.Writer, path, into string, budget time.Duration, scene func(*sim.Sim)) error {
+	return ShrinkContext(context.Background(), out, path, into, budget, scene)
+}
+
+// ShrinkContext is Shrink, but the end of the context ends the search. The best record so far is then written.
+func ShrinkContext(ctx context.Context, out io.Writer, path, into string, budget time.Duration, scene func(*sim.Sim)) error {
 	rec, err := record.Read(path)
 	if err != nil {
 		return err
@@ -44,7 +51,7 @@ func Shrink(out io.Writer, path, into string, budget time.Duration, scene func(*
 	if into == "" {
 		into = strings.TrimSuffix(path, record.Ext) + ".shrunk" + record.Ext
 	}
-	return ShrinkRecord(out, rec, into, budget, scene)
+	return ShrinkRecordContext(ctx, out, rec, into, budget, scene)
 }
 
 // shrinkWith is a variable so that a build with mutants can count the budget instead of timing it.
@@ -52,12 +59,21 @@ var shrinkWith = shrink.Shrink
 
 // ShrinkRecord is Shrink for a record that has no file.
 func ShrinkRecord(out io.Writer, rec *record.Record, into string, budget time.Duration, scene func(*sim.Sim)) error {
-	small, _, runs, err := shrinkWith(rec, shrink.Options{Scene: scene, Budget: budget, Log: out, Now: cputime.Now})
+	return ShrinkRecordContext(context.Background(), out, rec, into, budget, scene)
+}
+
+// ShrinkRecordContext is ShrinkContext for a record that has no file.
+func ShrinkRecordContext(ctx context.Context, out io.Writer, rec *record.Record, into string, budget time.Duration, scene func(*sim.Sim)) error {
+	small, _, runs, err := shrinkWith(rec, shrink.Options{Scene: scene, Budget: budget, Log: out, Now: cputime.Now, Stop: ctx.Done()})
 	if err != nil {
 		return err
 	}
 	if err := os.WriteFile(into, small.Encode(), 0o666); err != nil {
 		return fmt.Errorf("write the record: %w", err)
+	}
+	if failures.Kind(small.Breach.String()) != failures.Kind(rec.Breach.String()) {
+		_, _ = fmt.Fprintf(out, "the shrunk record fails with another message, so check a fix with both records. The first one's message was: %s\n",
+			clip(ShortKey(rec.Breach.What), 600))
 	}
 	fmt.Fprintf(out, "%d runs: from %s\n%s to %s\n%s\n\n", runs, shrink.SizeOf(rec), strings.Repeat(" ", len(fmt.Sprint(runs))+4), shrink.SizeOf(small), into)
 	return Print(out, small, scene)

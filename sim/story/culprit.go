@@ -99,15 +99,25 @@ func (s *Story) addReads(all []*sim.Event, write int, add func(int, *Event)) {
 		case n > 0:
 			return
 		}
-		out := e.Reply.Outcome.String()
-		switch {
-		case e.Damaged:
-			out = "damaged"
-		case e.Op.Kind == core.KScan && e.Reply.Outcome == core.OK:
-			out = human.Count(len(e.Reply.Rows), "row")
-		}
-		add(i, &Event{Verb: "reads", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: out, Why: why, weight: readWeight})
+		add(i, readEvent(e, why))
 	}
+}
+
+// isRead reports whether an event is the landing of a read.
+func isRead(e *sim.Event) bool {
+	return e.What == "land" && (e.Op.IsMeta() || e.Op.IsStore()) && !e.Op.Mutates()
+}
+
+// readEvent makes the event of a read.
+func readEvent(e *sim.Event, why string) *Event {
+	out := e.Reply.Outcome.String()
+	switch {
+	case e.Damaged:
+		out = "damaged"
+	case e.Op.Kind == core.KScan && e.Reply.Outcome == core.OK:
+		out = human.Count(len(e.Reply.Rows), "row")
+	}
+	return &Event{Verb: "reads", Object: e.Op.Kind.String() + " " + ShortKey(record.KeyOf(e.Op)), Outcome: out, Why: why, weight: readWeight}
 }
 
 // isCompared reports whether a write compares a row that a read has brought.

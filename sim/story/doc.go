@@ -21,6 +21,9 @@
 // job is one marker's duty, the markers of one chain in a page, or what a branch of another process
 // did since it last waited.
 //
+// The story of a trial also lists what its last machine has read. That of a panic has only the callers, and the
+// job whose turn has panicked (panic.go).
+//
 // go test ./faults/mutants -run TestPlantedAreKilled -stories checks for every mutant that the story
 // ends with the violating write in the log. Without the flag it checks a sample.
 package story

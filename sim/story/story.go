@@ -33,6 +33,7 @@ type Story struct {
 	Job      Job     // to which the guard has objected, or at which the breach shows
 
 	lead         lead
+	panic        *sim.Event // nil: the run has not ended with one
 	watchChanges map[*sim.Event][]WatchChange
 }
 
@@ -62,12 +63,15 @@ func OfRecord(rec *record.Record, scene func(*sim.Sim)) (*Story, *record.Report)
 
 // Tell tells the story of a breach.
 func Tell(all []*sim.Event, b *law.Breach) *Story {
+	if i := lastIndex(all, func(e *sim.Event) bool { return e.What == "panic" }); i >= 0 {
+		return tellPanic(all[:i], all[i], b)
+	}
 	s := &Story{Breach: b}
 	if i := slices.IndexFunc(all, func(e *sim.Event) bool { return e.Broke || e.What == "BREACH" }); i >= 0 {
 		s.BrokenAt = all[i].At
 	}
 	all, trial := withTrial(all)
-	s.followSubjects(all)
+	s.followSubjects(all, trial)
 	var events []Event
 	add := func(i int, t *Event) {
 		if t == nil {
@@ -136,8 +140,11 @@ func Tell(all []*sim.Event, b *law.Breach) *Story {
 }
 
 // followSubjects finds what the breach and the guard name, and who has watched it when.
-func (s *Story) followSubjects(all []*sim.Event) {
+func (s *Story) followSubjects(all, trial []*sim.Event) {
 	named := *s.Breach
+	if len(trial) > 0 {
+		named.What = withoutUnreadHarm(named.What, trial)
+	}
 	if i := lastIndex(all, isObjected); i >= 0 {
 		named.What += " " + all[i].Objection
 	}
@@ -192,12 +199,17 @@ var (
 	storePattern  = regexp.MustCompile(`^(?:std|exp)-[a-z]/`)
 )
 
+// bareKey returns a key in a message without its store, and without the punctuation after it.
+func bareKey(key string) string {
+	return storePattern.ReplaceAllString(strings.TrimRight(key, ".;"), "")
+}
+
 // findSubjects returns what a breach names: objects and rows by their keys, a client's blob by
 // the objects that hold its bytes and by its stream's writer, and a stream by its row. A ref brings the objects
 // that it names and that were deleted.
 func findSubjects(all []*sim.Event, b *law.Breach) (ts []Subject) {
 	add := func(key string) {
-		key = storePattern.ReplaceAllString(strings.TrimRight(key, ".;"), "")
+		key = bareKey(key)
 		if !slices.ContainsFunc(ts, func(t Subject) bool { return t.Key == key }) {
 			ts = append(ts, NewSubject(key))
 		}
@@ -279,7 +291,11 @@ func streamOfBlob(o *world.Object, blob uint64) uint64 {
 // Lines returns the story in at most MaxLines lines.
 func (s *Story) Lines() []string {
 	out := []string{fmt.Sprintf("%s is violated at %d ms:", Invariant(s.Breach.Law), s.BrokenAt), "  " + clip(ShortKey(s.Breach.What), 600)}
-	out = append(out, s.lead.verdictLines(s.Breach.What)...)
+	if s.panic != nil {
+		out = append(out, s.panicLines()...)
+	} else {
+		out = append(out, s.lead.verdictLines(s.Breach.What)...)
+	}
 	var names []string
 	for i := range s.Subjects {
 		if i == 3 {
@@ -307,9 +323,11 @@ func (s *Story) Lines() []string {
 	return out
 }
 
-// JobLines lists the steps and the mutations of the story's job, or nothing if it has none.
+// JobLines lists the steps and the mutations of the story's job, or nothing if it has none. It also has the callers
+// of a panic, and the reads of a machine in a trial.
 func (s *Story) JobLines() []string {
-	return append(s.lead.stepLines(), s.Job.lines("that job", func(e *sim.Event) string { return fmt.Sprintf("%8d  %s", e.At, e.Proc) })...)
+	mutations := s.Job.lines("that job", func(e *sim.Event) string { return fmt.Sprintf("%8d  %s", e.At, e.Proc) })
+	return slices.Concat(s.callerLines(), s.lead.stepLines(), s.trialReadLines(), mutations)
 }
 
 // Text returns the story, and then the steps and mutations of its job.

@@ -2,10 +2,14 @@ package story
 
 import (
 	"fmt"
+	"reflect"
 	"strconv"
 	"strings"
 
+	"nova/core"
+	"nova/core/duty"
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/core/plain"
 	"nova/internal/human"
 	"nova/sim/world"
@@ -32,6 +36,7 @@ func inWords[T any](decode func(string) (T, error), words func(*T) string) print
 		if err != nil {
 			return "", ""
 		}
+		unpackAttempts(reflect.ValueOf(&v).Elem())
 		return words(&v), plain.Print(&v)
 	}
 }
@@ -151,20 +156,35 @@ func trimWords(t *format.ChainTrim) string {
 func batchWords(m *format.BatchMarker) string {
 	return "rewrite " + listOf("slot", len(m.Slots), func(i int) string {
 		return fmt.Sprint(m.Slots[i].Slot) + when(m.Slots[i].State != format.SlotStands, " (missing or damaged)")
-	}) + fmt.Sprintf(" at %d", m.Ready) + when(m.Parked, ", parked") + failures(m.Attempts)
+	}) + fmt.Sprintf(" at %d", m.Ready) + when(m.Parked, ", parked") + failedTimes(m.Attempts)
 }
 
 func reapWords(m *format.ReapMarker) string {
 	if m.Confirmed {
-		return "found dead once: delete it if it still is" + failures(m.Attempts)
+		return "found dead once: delete it if it still is" + failedTimes(m.Attempts)
 	}
-	return "check whether it is dead" + when(m.Dead > 0, ", %d bytes are", m.Dead) + failures(m.Attempts)
+	return "check whether it is dead" + when(m.Dead > 0, ", %d bytes are", m.Dead) + failedTimes(m.Attempts)
 }
 
 var lookWords = map[format.Look]string{format.LookNothing: ", found absent", format.LookDead: ", found dead", format.LookVisible: ", found in use"}
 
 func intentWords(x *format.Intent) string {
-	return fmt.Sprintf("announced at %d", x.Birth) + when(x.Shared, ", shared") + when(x.Condemned, ", condemned at %d", x.JudgedAt) + lookWords[x.Look] + failures(x.Attempts)
+	return fmt.Sprintf("announced at %d", x.Birth) + when(x.Shared, ", shared") + when(x.Condemned, ", condemned at %d", x.JudgedAt) + lookWords[x.Look] + failedTimes(x.Attempts)
 }
 
-func failures(n format.Attempts) string { return when(n > 0, ", failed %s", human.Count(n, "time")) }
+func failedTimes(n format.Attempts) string {
+	return when(n > 0, ", failed %s", human.Count(n, "time"))
+}
+
+// unpackAttempts makes the field Attempts of a marker the number of its failures. As stored, its high bits also count
+// the definite ones among them.
+func unpackAttempts(value reflect.Value) {
+	if value.Kind() != reflect.Struct {
+		return
+	}
+	if field := value.FieldByName("Attempts"); field.IsValid() {
+		marker := format.SettleMarker{Attempts: format.Attempts(field.Uint())}
+		times, _ := duty.Failures(&duty.Due{Due: keys.Due{Queue: keys.Settle}, Row: core.Row{Val: marker.Encode()}}) // It decodes.
+		field.SetUint(uint64(times))
+	}
+}

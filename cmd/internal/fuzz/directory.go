@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"nova/internal/components"
+	"nova/internal/failures"
 	"nova/internal/human"
 	"nova/sim/record"
 )
@@ -51,6 +52,9 @@ func (r run) String() string {
 	}
 	if r.Host {
 		return fmt.Sprint("host seed ", r.Seed)
+	}
+	if hasRestores(r.Seed) { // Without the flag, the seed gives another run.
+		return fmt.Sprint("seed ", r.Seed, " --restores")
 	}
 	return fmt.Sprint("seed ", r.Seed)
 }
@@ -264,9 +268,9 @@ func (d *directory) keep(f *failure, got outcome) (bool, error) {
 
 // sameAs returns the kept failure of the same run, or of the same kind under the same build, or nil.
 func (d *directory) sameAs(f *failure) *failure {
-	kind := kindOf(f.What)
+	kind := failures.Kind(f.What)
 	for _, known := range d.Failures {
-		if known.run == f.run || known.Build == f.Build && kindOf(known.What) == kind {
+		if known.run == f.run || known.Build == f.Build && failures.Kind(known.What) == kind {
 			return known
 		}
 	}

@@ -53,17 +53,18 @@ type search struct {
 	build string // of the workers
 	host  *host  // nil: no host seeds run
 
-	mu        sync.Mutex // guards the rest
-	dir       *directory
-	resumed   []run      // unfinished runs of an earlier invocation, and batches that are next
-	stale     []*failure // of another build, and not yet tried again
-	unshrunk  []*failure
-	started   int64 // runs
-	finished  tally
-	tested    story.Totals
-	gone      int // failures that this build no longer has
-	saved     time.Time
-	announced time.Time
+	mu          sync.Mutex // guards the rest
+	dir         *directory
+	resumed     []run      // unfinished runs of an earlier invocation, and batches that are next
+	stale       []*failure // of another build, and not yet tried again
+	unshrunk    []*failure
+	started     int64 // runs
+	finished    tally
+	tested      story.Totals
+	gone        int      // failures that this build no longer has
+	interrupted []string // names the runs that the end of the search has cut short
+	saved       time.Time
+	announced   time.Time
 }
 
 // Search searches until a limit is reached or the context ends, and prints a summary. It returns the
@@ -185,11 +186,18 @@ func (s *search) nextTask() task {
 	return func(ctx context.Context, w *worker) error { return s.try(ctx, w, r) }
 }
 
-func (s *search) execute(ctx context.Context, w *worker, r run) (outcome, error) {
+func (s *search) execute(ctx context.Context, w *worker, r run) (got outcome, err error) {
 	if r.Host {
-		return s.host.run(ctx, r)
+		got, err = s.host.run(ctx, r)
+	} else {
+		got, err = w.do(ctx, job{Seed: r.Seed})
 	}
-	return w.do(ctx, job{Seed: r.Seed})
+	if err != nil && ctx.Err() != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.interrupted = append(s.interrupted, r.String())
+	}
+	return got, err
 }
 
 // try runs a seed, and keeps its failure if it is of a new kind.
@@ -212,7 +220,7 @@ func (s *search) try(ctx context.Context, w *worker, r run) error {
 		}
 		if kept {
 			if f.Count == 1 {
-				s.printf("%s fails: %s", r, shorten(f.What))
+				s.printf("%s fails: %s\n%10s%s", r, shorten(f.What), "", s.howToRepeat(f))
 			}
 			if f.needsShrinking() {
 				s.unshrunk = append(s.unshrunk, f)
@@ -227,19 +235,20 @@ func (s *search) try(ctx context.Context, w *worker, r run) error {
 	return s.dir.save()
 }
 
-// shrink replaces a record by a shorter one. If that fails, the long one stays.
+// shrink replaces a record by a shorter one. If that fails, the long one stays. An interruption keeps the shortest so
+// far, with which the next search continues.
 func (s *search) shrink(ctx context.Context, w *worker, f *failure) error {
 	text, err := s.dir.read(f)
 	if err != nil || text == nil {
 		return err
 	}
 	got, err := w.do(ctx, job{Record: text, Shrink: &s.Shrink})
-	if err != nil {
+	if err != nil && got.Record == nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f.Shrunk = true
+	f.Shrunk = !got.Interrupted
 	if got.Record == nil {
 		s.printf("the record of %s could not be shrunk, and stays as it is", f.run)
 		return s.dir.save()

@@ -1,16 +1,20 @@
 package fuzz
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"runtime/debug"
 	"runtime/metrics"
+	"syscall"
 	"time"
 
 	"nova/core/law"
+	"nova/internal/failures"
 	"nova/sim"
 	"nova/sim/record"
 	"nova/sim/shrink"
@@ -37,8 +41,9 @@ type outcome struct {
 	Output  string // of that process
 	Command string // that repeats the failed case of a component
 
-	Tested    story.Totals // by a seed of the core's simulator
-	OutOfTime bool         // shrinking has ended for lack of time
+	Tested      story.Totals // by a seed of the core's simulator
+	OutOfTime   bool         // shrinking has ended for lack of time
+	Interrupted bool         // a signal has ended it
 }
 
 func (o *outcome) failed() bool { return o.What != "" }
@@ -90,7 +95,9 @@ func (j *job) do(scene func(*sim.Sim)) outcome {
 	case j.Shrink == nil:
 		return replay(j.Record, scene)
 	}
-	return shrinkRecord(j.Record, *j.Shrink, scene)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	return shrinkRecord(ctx, j.Record, *j.Shrink, scene)
 }
 
 func runSeed(seed uint64, scene func(*sim.Sim)) outcome {
@@ -116,22 +123,22 @@ func replay(text []byte, scene func(*sim.Sim)) outcome {
 	return outcome{What: breach.String(), Record: text}
 }
 
-// shrinkRecord returns a shorter record of the same kind of failure, or none.
-func shrinkRecord(text []byte, b Budget, scene func(*sim.Sim)) outcome {
+// shrinkRecord returns a shorter record of the same kind of failure, or none. The end of the context ends its search.
+func shrinkRecord(ctx context.Context, text []byte, b Budget, scene func(*sim.Sim)) outcome {
 	rec, err := record.Decode(text)
 	if err != nil || rec.Breach == nil {
 		return outcome{}
 	}
-	kind := kindOf(rec.Breach.String())
-	same := func(b *law.Breach) bool { return kindOf(b.String()) == kind }
+	kind := failures.Kind(rec.Breach.String())
+	same := func(b *law.Breach) bool { return failures.Kind(b.String()) == kind }
 	began := time.Now()
-	small, _, _, err := shrink.Shrink(rec, shrink.Options{Scene: scene, Budget: b.Time, Runs: b.Runs, Accept: same})
+	small, _, _, err := shrink.Shrink(rec, shrink.Options{Scene: scene, Budget: b.Time, Runs: b.Runs, Accept: same, Stop: ctx.Done()})
 	if err != nil {
 		return outcome{}
 	}
 	outOfTime := b.Time > 0 && time.Since(began) >= b.Time
-	if got := replay(small.Encode(), scene); kindOf(got.What) == kind {
-		got.OutOfTime = outOfTime
+	if got := replay(small.Encode(), scene); failures.Kind(got.What) == kind {
+		got.OutOfTime, got.Interrupted = outOfTime, ctx.Err() != nil
 		return got
 	}
 	return outcome{}

@@ -41,12 +41,18 @@ func (s *search) summary(most int) string {
 		fmt.Fprintf(&b, "Moved to %s: %s of an earlier build that this one does not repeat. A changed run can also hide a bug.\n",
 			s.Quote(d.pathOf(goneFolder)), human.Count(s.gone, "failure"))
 	}
+	if len(s.interrupted) > 0 {
+		fmt.Fprintf(&b, "Interrupted while running %s. The next search runs these again.\n", strings.Join(s.interrupted, ", "))
+	}
 	fmt.Fprintf(&b, "The same command continues from seed %d.\n", d.NextSeed)
 	return b.String()
 }
 
 func (s *search) howToRepeat(f *failure) string {
 	file, note := s.Quote(s.dir.pathOf(f.file())), human.Count(f.Count, "seed")
+	if f.HasRecord && hasRestores(f.Seed) { // The record may be gone when somebody reads this.
+		note += fmt.Sprint(", found by ", f.run)
+	}
 	switch {
 	case !s.canRun(f.run) || f.Build != s.buildFor(f.run):
 		note += ", not tried again"

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"nova/internal/child"
+	"nova/internal/failures"
 )
 
 // patience is how long a run may take. The slowest need seconds.
@@ -69,7 +70,7 @@ func death(exit error, timedOut bool, printed string) outcome {
 	if timedOut {
 		return outcome{What: "the run does not end", Output: printed}
 	}
-	return outcome{What: cmp.Or(messageIn(printed), fmt.Sprint("the process has ended: ", exit)), Output: printed}
+	return outcome{What: cmp.Or(failures.MessageIn(printed), fmt.Sprint("the process has ended: ", exit)), Output: printed}
 }
 
 // worker is the parent's side of a process that calls Serve. The process starts when it is needed.
@@ -100,11 +101,15 @@ func (w *worker) doOnce(ctx context.Context, j job) (got outcome, err error) {
 		}
 	}
 	limit := patience
+	lasting := ctx
 	if j.Shrink != nil {
 		limit += j.Shrink.Time
+		var release func()
+		lasting, release = askToStop(ctx, w.process)
+		defer release()
 	}
 	w.printed.take()
-	timedOut, err := supervise(ctx, w.process, limit, func() error {
+	timedOut, err := supervise(lasting, w.process, limit, func() error {
 		return errors.Join(json.NewEncoder(w.jobs).Encode(j), w.answers.Decode(&got))
 	})
 	if err != nil {
@@ -112,6 +117,19 @@ func (w *worker) doOnce(ctx context.Context, j job) (got outcome, err error) {
 		got = death(exit, timedOut, w.printed.take())
 	}
 	return got, ctx.Err()
+}
+
+// stopPatience is how long an interrupted search waits for the record that a worker is shrinking.
+const stopPatience = 20 * time.Second
+
+// askToStop sends a process SIGTERM when a context ends. It returns a context that ends stopPatience later.
+func askToStop(ctx context.Context, p *child.Process) (lasting context.Context, release func()) {
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	forget := context.AfterFunc(ctx, func() {
+		_ = p.Signal(syscall.SIGTERM) // It fails only if the process has exited.
+		time.AfterFunc(stopPatience, cancel)
+	})
+	return lasting, func() { forget(); cancel() }
 }
 
 func (w *worker) start(ctx context.Context) (err error) {

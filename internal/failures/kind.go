@@ -1,4 +1,6 @@
-package fuzz
+// Package failures tells the failures of seeded runs apart, and finds the seed and the source line of a run that has
+// panicked or died. The simulator, host seeds and the tests of components share it.
+package failures
 
 import (
 	"regexp"
@@ -19,14 +21,14 @@ var (
 // kindWords is how many words of a message count. Long messages end in details of their run.
 const kindWords = 16
 
-// kindOf reduces a message to what two runs with the same failure have in common: the invariant, the
+// Kind reduces a message to what two runs with the same failure have in common: the invariant, the
 // words outside quotes and brackets, what the keys are of, and the source line of a panic. Numbers and
 // the names of processes and stores are left out.
-func kindOf(what string) string {
+func Kind(what string) string {
 	head := invariant.FindString(what)
 	what = trialRestore.ReplaceAllString(what[len(head):], "")
 	var words []string
-	for field := range strings.FieldsSeq(withoutBrackets(quoted.ReplaceAllString(what, ""))) {
+	for field := range strings.FieldsSeq(WithoutBrackets(quoted.ReplaceAllString(what, ""))) {
 		field = strings.TrimRight(field, ".,:;")
 		if m := key.FindStringSubmatch(field); m != nil {
 			words = append(words, m[1]+"/")
@@ -37,8 +39,8 @@ func kindOf(what string) string {
 	return head + strings.Join(append(words[:min(len(words), kindWords)], sourceLine.FindString(what)), " ")
 }
 
-// withoutBrackets removes what is in brackets. Any bracket closes any other, as in "[3, 7)".
-func withoutBrackets(s string) string {
+// WithoutBrackets removes what is in brackets. Any bracket closes any other, as in "[3, 7)".
+func WithoutBrackets(s string) string {
 	depth := 0
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -60,14 +62,25 @@ var (
 	firstFrame = regexp.MustCompile(`(?m)^nova/.*\n\t\S*?(\w+/\w+\.go:\d+)`)
 )
 
-// messageIn returns the line of a process's output that says why it has failed, or "".
-func messageIn(output string) string {
+// MessageIn returns the line of a process's output that says why it has failed, or "".
+func MessageIn(output string) string {
 	m := firstComplaint.FindStringSubmatch(output)
 	if m == nil {
 		return ""
 	}
-	if frame := firstFrame.FindStringSubmatch(output); frame != nil && strings.HasPrefix(m[2], "panic") {
-		return m[2] + " at " + frame[1]
+	if line := PanicLineIn(output); line != "" && m[2] != "" {
+		return m[2] + " at " + line
 	}
 	return m[1] + m[2]
+}
+
+// PanicLineIn returns the source line at which a process has panicked, by its output, or "". A test that exceeds its
+// time limit panics too, but at no line.
+func PanicLineIn(output string) string {
+	_, trace, _ := strings.Cut("\n"+output, "\npanic: ")
+	frame := firstFrame.FindStringSubmatch(trace)
+	if frame == nil || strings.HasPrefix(trace, "test timed out") {
+		return ""
+	}
+	return frame[1]
 }

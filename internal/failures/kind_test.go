@@ -1,4 +1,4 @@
-package fuzz
+package failures
 
 import "testing"
 
@@ -31,8 +31,8 @@ func TestFailuresAreToldApart(t *testing.T) {
 	groupOf := map[string]int{}
 	for i, group := range groups {
 		for _, what := range group {
-			kind := kindOf(what)
-			if other, known := groupOf[kind]; known && other != i || kind != kindOf(group[0]) {
+			kind := Kind(what)
+			if other, known := groupOf[kind]; known && other != i || kind != Kind(group[0]) {
 				t.Errorf("%q is of the kind %q, which is that of another group, or not that of its own", what, kind)
 			}
 			groupOf[kind] = i
@@ -47,9 +47,10 @@ func TestTheMessageOfAProcessIsFound(t *testing.T) {
 		"--- FAIL: TestX (1s)\n    host_test.go:12: a record is lost\n    host_test.go:19: its log is 7.log\n": "a record is lost",
 		"--- FAIL: TestX (1s)\npanic: send on closed channel" + stack:                                          "panic: send on closed channel at front/read.go:36",
 		"runtime: stack exceeds its limit\nfatal error: stack overflow" + stack:                                "fatal error: stack overflow",
+		"panic: test timed out after 10m0s" + stack:                                                            "panic: test timed out after 10m0s",
 		"Killed\n": "",
 	} {
-		if got := messageIn(output); got != want {
+		if got := MessageIn(output); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -1,0 +1,80 @@
+package failures
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"runtime"
+	"runtime/pprof"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// UnderSeed calls run. If the process dumps its stacks meanwhile, as after a time-out, a stack overflow or SIGQUIT,
+// the heading of the goroutine has labels:{"seed": "7"}. So have those of the goroutines that run starts. The
+// options, if there are any, are a second label.
+func UnderSeed(seed uint64, options string, run func()) {
+	showLabels()
+	labels := []string{"seed", strconv.FormatUint(seed, 10)}
+	if options != "" {
+		labels = append(labels, "with", options)
+	}
+	pprof.Do(context.Background(), pprof.Labels(labels...), func(context.Context) { run() })
+}
+
+// showLabels puts labels into stack dumps. Go 1.26 refuses this setting in a go:debug line. The user's settings
+// follow it, and so override it.
+var showLabels = sync.OnceFunc(func() {
+	_ = os.Setenv("GODEBUG", strings.TrimSuffix("tracebacklabels=1,"+os.Getenv("GODEBUG"), ",")) // The name is valid.
+})
+
+var seedLabel = regexp.MustCompile(`(?m)^goroutine .* labels:\{"seed": "(\d+)"`)
+
+// SeedIn returns the first seed that the stack dump in a process's output names.
+func SeedIn(output string) (seed uint64, found bool) {
+	match := seedLabel.FindStringSubmatch(output)
+	if match == nil {
+		return 0, false
+	}
+	seed, err := strconv.ParseUint(match[1], 10, 64)
+	return seed, err == nil
+}
+
+// Caller is a frame of a stack. It is the same wherever the source was built.
+type Caller struct {
+	Line     string // "core/protocol/walk.go:140"
+	Function string // "protocol.(*Walk).retire"
+}
+
+// mostFrames bounds what is read of a stack.
+const mostFrames = 100
+
+// PanicCallers returns the callers of the current panic, the innermost first, without those in Go's standard
+// library. Call it in the deferred function that recovers.
+func PanicCallers() (callers []Caller) {
+	_, thisFile, _, _ := runtime.Caller(0)
+	root := strings.TrimSuffix(thisFile, "internal/failures/stack.go")
+	stack := make([]uintptr, mostFrames)
+	frames := runtime.CallersFrames(stack[:runtime.Callers(0, stack)])
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		file, isOurs := strings.CutPrefix(frame.File, root)
+		host, _, hasPath := strings.Cut(frame.Function, "/")
+		switch {
+		case frame.Function == "runtime.gopanic":
+			callers = nil // The frames so far are those that recover.
+			continue
+		case isOurs:
+		case hasPath && strings.Contains(host, "."): // It is in another module.
+			file = path.Join(path.Base(path.Dir(file)), path.Base(file))
+		default:
+			continue
+		}
+		callers = append(callers, Caller{fmt.Sprint(file, ":", frame.Line), path.Base(frame.Function)})
+	}
+	return callers
+}
