@@ -28,9 +28,9 @@ import (
 const comparedSeeds = 4
 
 // logOf returns the whole log of a seed.
-func logOf(seed uint64) string {
+func logOf(t *testing.T, seed uint64) string {
 	var b bytes.Buffer
-	r := sim.Run(sim.Config{Seed: seed, Effects: 900, Scene: clients.Nova, Log: &b})
+	r := mustHold(t, sim.Config{Seed: seed, Effects: 900, Scene: clients.Nova, Log: &b})
 	fmt.Fprintf(&b, "sum %016x, %d effects, %d choices\n", r.Sum, r.Count.Effects, len(r.Tape))
 	return b.String()
 }
@@ -48,7 +48,7 @@ func TestSeedsAreOneEverywhere(t *testing.T) {
 	if n, err := strconv.Atoi(os.Getenv(childEnv)); err == nil { // the child
 		w := bufio.NewWriter(os.Stdout)
 		for seed := range uint64(n) {
-			fmt.Fprintf(w, "%s\n%s", nextLog, logOf(seed))
+			fmt.Fprintf(w, "%s\n%s", nextLog, logOf(t, seed))
 		}
 		fmt.Fprintln(w, nextLog)
 		if err := w.Flush(); err != nil {
@@ -58,11 +58,11 @@ func TestSeedsAreOneEverywhere(t *testing.T) {
 	}
 	var first [comparedSeeds]string
 	for seed := range first {
-		first[seed] = logOf(uint64(seed))
+		first[seed] = logOf(t, uint64(seed))
 		if len(first[seed]) < 10_000 {
 			t.Errorf("seed %d: a log of %d bytes", seed, len(first[seed]))
 		}
-		if again := logOf(uint64(seed)); again != first[seed] {
+		if again := logOf(t, uint64(seed)); again != first[seed] {
 			t.Errorf("seed %d, run again in this process:\n%s", seed, differ(first[seed], again))
 		}
 	}
@@ -76,7 +76,7 @@ func TestSeedsAreOneUnderTheRaceDetector(t *testing.T) {
 	tier.Soak(t)
 	var first [comparedSeeds]string
 	for seed := range first {
-		first[seed] = logOf(uint64(seed))
+		first[seed] = logOf(t, uint64(seed))
 	}
 	raced := filepath.Join(t.TempDir(), "raced.test")
 	if out, err := exec.Command("go", "test", "-race", "-c", "-o", raced, ".").CombinedOutput(); err != nil {
@@ -155,7 +155,7 @@ func TestAgain(t *testing.T) {
 		`-plan "none" -effects 60 -instant`:               {Instant: true, Plan: &faults.Plan{}},
 	} {
 		c.Seed, c.Effects, c.Scene = 3, 60, clients.Nova
-		if got := sim.Run(c).Again(); got != "go test ./sim -run TestSeed -seed 3 -v "+want {
+		if got := mustHold(t, c).Again(); got != "go test ./sim -run TestSeed -seed 3 -v "+want {
 			t.Errorf("%s\nwant %s", got, want)
 		}
 	}
@@ -171,13 +171,14 @@ func TestAgain(t *testing.T) {
 //
 // Spec I8.
 func TestABreachHasOneFingerprint(t *testing.T) {
+	skipAfterViolation(t)
 	broken := func(c sim.Config) *sim.Report {
 		c.Seed, c.Effects = 3, 400
 		c.Scene = func(s *sim.Sim) {
 			clients.Nova(s)
 			s.CallAt(sim.Epoch+800, func() { s.BreakLaw(law.Contract, "a law that this test breaks") })
 		}
-		return sim.Run(c)
+		return sim.Guarded(c)
 	}
 	silent := broken(sim.Config{})
 	if silent.Breach == nil || silent.Count.Effects == 0 {
@@ -193,11 +194,13 @@ func TestABreachHasOneFingerprint(t *testing.T) {
 var randomRuns = flag.Int("random", 12, "fault plans and workloads that TestRandomPlans draws (make soak: more)")
 
 // Any plan of faults and any tape make a run that comes to its end and breaks no law. Package rapid
-// draws both, also such as no seed draws, and shrinks them if a law is broken.
+// draws both, also such as no seed draws. A violation ends the test with its record, which nova sim shrink
+// reduces further than rapid could.
 //
 // Spec I12: Generated plans and workloads, and any choice tape, run to an end
 func TestRandomPlans(t *testing.T) {
-	runs := *randomRuns
+	skipAfterViolation(t)
+	test, runs := t, *randomRuns
 	if err := flag.Set("rapid.checks", strconv.Itoa(runs)); err != nil {
 		t.Fatal(err)
 	}
@@ -215,8 +218,12 @@ func TestRandomPlans(t *testing.T) {
 			Effects: rapid.IntRange(1, 1500).Draw(t, "effects"),
 			Scene:   clients.Nova,
 		}
-		if r := sim.Run(c); r.Breach != nil {
-			t.Fatalf("plan %q, effects %d: %v%s", p, c.Effects, r.Breach, writeRecord(t, c))
+		if test.Failed() {
+			return
+		}
+		if run := runner.Run(c); run.Report.Breach != nil {
+			found.announce(test, run)
+			test.Errorf("The plan %q has violated an invariant, as printed above. The further tests of seeds are skipped.", p)
 		}
 	})
 }
@@ -237,11 +244,12 @@ func highestRate(k faults.Kind) uint32 {
 //
 // Spec I12.
 func FuzzTape(f *testing.F) {
+	skipAfterViolation(f)
 	f.Add([]byte{})
 	f.Add([]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16})
 	for seed := range uint64(3) {
 		var b []byte
-		for _, c := range sim.Run(sim.Config{Seed: seed, Effects: 150, Scene: clients.Nova}).Tape {
+		for _, c := range runner.Run(sim.Config{Seed: seed, Effects: 150, Scene: clients.Nova}).Report.Tape {
 			b = binary.AppendUvarint(b, uint64(c))
 		}
 		f.Add(b[:min(len(b), 1000)])
@@ -258,7 +266,9 @@ func FuzzTape(f *testing.F) {
 		plan := faults.DrawPlan(uint64(len(choices)))
 		const effects = 600
 		run := func() *sim.Report {
-			return sim.Guarded(sim.Config{Tape: choices, Plan: &plan, Effects: effects, Scene: clients.Nova})
+			run := runner.Run(sim.Config{Tape: choices, Plan: &plan, Effects: effects, Scene: clients.Nova})
+			found.announce(t, run)
+			return run.Report
 		}
 		r := run()
 		if r.Breach != nil {

@@ -28,8 +28,8 @@ func TestFalseAlarms(t *testing.T) {
 			}
 			c.Plan = &p
 		}
-		if r := sim.Run(c); r.Breach != nil || r.Count.Effects < 1000 {
-			t.Errorf("seed %d, %d effects: %v%s", run.seed, r.Count.Effects, r.Breach, writeRecord(t, c))
+		if r := mustHold(t, c); r.Count.Effects < 1000 {
+			t.Errorf("seed %d has only %d effects", run.seed, r.Count.Effects)
 		}
 	}
 }
@@ -80,9 +80,7 @@ func TestDamagedAnswers(t *testing.T) {
 				delete(struck, at)
 			}
 		}
-		if r := sim.Run(sim.Config{Seed: seed, Scene: clients.Nova, Plan: &plan, Watch: watch, NoBackups: true}); r.Breach != nil {
-			t.Errorf("seed %d: %v", seed, r.Breach)
-		}
+		mustHold(t, sim.Config{Seed: seed, Scene: clients.Nova, Plan: &plan, Watch: watch, NoBackups: true})
 	}
 	if said < 100 || other < 30 || short < 30 || sound < 300 {
 		t.Errorf("%d were told, %d had another byte, %d were short, %d were sound: too few of some", said, other, short, sound)
@@ -108,10 +106,7 @@ func TestAClientsClockCanBeFarAhead(t *testing.T) {
 	var plan faults.Plan
 	plan.Rate[faults.Ahead] = faults.Million
 	for seed := range uint64(20) {
-		r := sim.Run(sim.Config{Seed: seed, Plan: &plan, Effects: 2000, Scene: clients.Nova, NoBackups: true})
-		if r.Breach != nil {
-			t.Fatalf("seed %d: %v", seed, r.Breach)
-		}
+		r := mustHold(t, sim.Config{Seed: seed, Plan: &plan, Effects: 2000, Scene: clients.Nova, NoBackups: true})
 		if r.Count.Faults[faults.Ahead] > 0 {
 			return
 		}

@@ -29,6 +29,7 @@ var notFromHosts = map[string]string{
 // types. The inputs are the dials, a star's requests, and the parameters of each machine's Step.
 func TestSeedsDrawEveryInput(t *testing.T) {
 	tier.Long(t)
+	skipAfterViolation(t)
 	missing := inputs{}
 	for _, dir := range []string{".", "serve", "duty", "admin", "backup", "restore", "reclaim", "incident"} {
 		missing.addPackage(checkPackage(t, filepath.Join("..", "core", dir)))
@@ -41,7 +42,7 @@ func TestSeedsDrawEveryInput(t *testing.T) {
 	for seed := uint64(0); seed < 200 && len(missing) > 0; seed++ {
 		c := sim.Config{Seed: seed, Scene: clients.Nova, Instant: true, NoGuard: true}
 		c.Input = func(input any) { missing.strike(reflect.ValueOf(input)) }
-		sim.Run(c)
+		mustHold(t, c)
 	}
 	for _, name := range slices.Sorted(maps.Values(missing)) {
 		t.Errorf("no seed draws %s: draw it in sim/clients or in a trial, and pass it to Sim.NoteInput", name)

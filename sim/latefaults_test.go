@@ -37,12 +37,6 @@ func checkDutiesMeetFaults(t *testing.T, runs []sim.Count) {
 func TestTheFirstSeedsCrashTheDuties(t *testing.T) {
 	tier.Computing(t)
 	var runs []sim.Count
-	for seed := range uint64(30) {
-		r := sim.Run(sim.Config{Seed: seed, Scene: clients.Nova, Cover: true})
-		if r.Breach != nil {
-			t.Errorf("seed %d: %v", seed, r.Breach)
-		}
-		runs = append(runs, r.Count)
-	}
+	eachSeed(t, sim.Config{Scene: clients.Nova, Cover: true}, 30, func(r *sim.Report) { runs = append(runs, r.Count) })
 	checkDutiesMeetFaults(t, runs)
 }

@@ -77,7 +77,7 @@ func TestMostSeedsAcknowledgeRecords(t *testing.T) {
 	tier.Long(t)
 	var empty []uint64
 	for seed := range uint64(20) {
-		if sim.Run(sim.Config{Seed: seed, Instant: true, Scene: clients.Nova}).Count.Notes[core.NoteAcked] == 0 {
+		if mustHold(t, sim.Config{Seed: seed, Instant: true, Scene: clients.Nova}).Count.Notes[core.NoteAcked] == 0 {
 			empty = append(empty, seed)
 		}
 	}
@@ -87,6 +87,7 @@ func TestMostSeedsAcknowledgeRecords(t *testing.T) {
 }
 
 func TestARecordKeepsItsOptions(t *testing.T) {
+	skipAfterViolation(t)
 	options := sim.Options{Leases: true, DeleteOnEmpty: true, Hardship: sim.FullThenSetBack}
 	first := record.Run(sim.Config{Seed: 1, Options: &options, Effects: 500, Instant: true, Scene: clients.Nova})
 	read, err := record.Decode(first.Record.Encode())

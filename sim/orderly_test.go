@@ -11,6 +11,7 @@ import (
 )
 
 func TestAnOrderlyRunRepeatsWithoutItsOrder(t *testing.T) {
+	skipAfterViolation(t)
 	for seed := range uint64(4) {
 		run := record.Run(sim.Config{Seed: seed, Scene: clients.Nova, Plan: &faults.Plan{}, Effects: 1000, Instant: true, Orderly: true})
 		rec := run.Record

@@ -13,10 +13,7 @@ func TestRestoresViolateNothing(t *testing.T) {
 	tier.Computing(t)
 	var sum sim.Count
 	for seed := uint64(0); seed < 16 || sum.Restores.LateAcks == 0 && seed < 200; seed++ { // Few runs have one.
-		r := sim.Guarded(sim.Config{Seed: seed, Restores: true, Scene: clients.Nova})
-		if sum.Add(&r.Count); r.Breach != nil {
-			t.Errorf("%s\n%s", r.Breach, r.Again())
-		}
+		sum.Add(&mustHold(t, sim.Config{Seed: seed, Restores: true, Scene: clients.Nova}).Count)
 	}
 	if c := sum.Restores; c.Restored <= c.Runs || c.WithOldProcesses == 0 || c.Trials == 0 || c.Accepted == 0 || c.Refused == 0 || c.Outrun == 0 || c.LateAcks == 0 || c.Proven == 0 || c.OneBucket == 0 {
 		t.Errorf("%d runs had %s: want some of each, and more restores than runs", c.Runs, c)
@@ -25,6 +22,7 @@ func TestRestoresViolateNothing(t *testing.T) {
 
 func TestARunWithRestoresReplays(t *testing.T) {
 	tier.Computing(t)
+	skipAfterViolation(t)
 	for seed := range uint64(3) {
 		first := record.Run(sim.Config{Seed: seed, Restores: true, Scene: clients.Nova})
 		path, err := first.Record.Write(t.TempDir())

@@ -2,54 +2,79 @@ package sim_test
 
 import (
 	"bytes"
-	"cmp"
+	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"nova/faults"
 	"nova/faults/boundaries"
 	"nova/internal/human"
+	"nova/internal/simrun"
 	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/coverage"
-	"nova/sim/record"
-	"nova/sim/shrink"
 	"nova/sim/story"
 )
 
 var (
-	seedFlag    = flag.Uint64("seed", 0, "the seed to run; -v prints an overview of its run")
+	seedFlag    = numberFlag("seed", "the seed to run; -v prints an overview of its run")
 	seedsFlag   = flag.String("seeds", "", "the seeds to run, as A..B: from A up to, not including, B")
-	runsFlag    = flag.Uint64("runs", 0, "how many seeds to run, from -seed on (0: one, if -seed is given; else a few)")
-	effectsFlag = flag.Int("effects", 0, "effects of a run before its requests stop (0: the default)")
+	runsFlag    = numberFlag("runs", "how many seeds to run, from -seed on (0: one, if -seed is given; else a few)")
+	effectsFlag = numberFlag("effects", "effects of a run before its requests stop (0: the default)")
 	instantFlag = flag.Bool("instant", false, "end a run where its requests would stop")
 	restoreFlag = flag.Bool("restores", false, "lose the metastore, or set it back, several times in each run")
 	bareFlag    = flag.Bool("no-backups", false, "keep no backups in any run")
-	planFlag    = flag.String("plan", "", "the fault plan, instead of the seed's own")
+	planFlag    = flag.String("plan", "", "the fault plan, instead of the seed's own; commas or blanks between the kinds")
 	recordFlag  = flag.String("record", "records", "the folder for the record of a run that violates an invariant (empty: none)")
-	linesFlag   = flag.Int("lines", 0, "print so many last lines of a seed's log, with its plan and counters")
+	linesFlag   = numberFlag("lines", "print so many last lines of a seed's log, with its plan and counters")
+)
+
+// numberFlag declares a flag that reads numbers as nova sim does: 010 is ten.
+func numberFlag(name, usage string) *uint64 {
+	n := new(uint64)
+	flag.Func(name, usage, func(text string) (err error) {
+		*n, err = human.ParseUint(text)
+		return err
+	})
+	return n
+}
+
+// What the flags ask for: the run of the first seed, and the number of seeds.
+var (
+	chosen      sim.Config
+	chosenSeeds uint64
 )
 
 // TestMain lets -seed, -seeds and -runs select TestSeed alone, unless -run selects something else.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if (isFlagGiven("seed") || isFlagGiven("seeds") || isFlagGiven("runs")) && (!isFlagGiven("test.run") || flag.Lookup("test.run").Value.String() == "TestSeed") {
+	if err := readFlags(); err != nil {
+		fmt.Println(err)
+		os.Exit(2)
+	}
+	plantTestBug(&chosen)
+	found.records.Dir = *recordFlag
+	if *recordFlag != "" && !filepath.IsAbs(*recordFlag) { // A test runs in its package's folder, and the command is typed in the root.
+		found.records.Dir = filepath.Join("..", *recordFlag)
+	}
+	switch namesSeeds := isFlagGiven("seed") || isFlagGiven("seeds") || isFlagGiven("runs"); {
+	case !namesSeeds:
+		found.records.MostBytes = mostRecordBytes
+	case !isFlagGiven("test.run") || flag.Lookup("test.run").Value.String() == "TestSeed":
 		if err := flag.Set("test.run", "^TestSeed$"); err != nil {
 			panic(err)
 		}
 		sim.CollectSeldom()
+	}
+	if !isFlagGiven("test.fuzz") { // Go's fuzzer handles signals itself.
+		nameSeedsOnSignal()
 	}
 	m.Run()
 }
@@ -59,38 +84,30 @@ func isFlagGiven(name string) (yes bool) {
 	return yes
 }
 
-func configOf(t testing.TB, seed uint64) sim.Config {
-	c := sim.Config{Seed: seed, Effects: *effectsFlag, Instant: *instantFlag, Restores: *restoreFlag, NoBackups: *bareFlag, Scene: clients.Nova}
-	if *planFlag != "" {
-		p, err := faults.Parse(*planFlag)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.Plan = &p
-	}
-	return c
-}
-
-// chosenSeeds returns the seeds that the flags ask for.
-func chosenSeeds(t *testing.T) (first, runs uint64) {
+func readFlags() (err error) {
+	first := *seedFlag
 	switch {
 	case isFlagGiven("seeds"):
 		if isFlagGiven("seed") || isFlagGiven("runs") {
-			t.Fatal("-seeds names all seeds: leave out -seed and -runs")
+			return errors.New("-seeds names all seeds: leave out -seed and -runs")
 		}
 		from, to, err := human.ParseRange(*seedsFlag)
 		if err != nil {
-			t.Fatalf("-seeds: %v", err)
+			return fmt.Errorf("-seeds: %w", err)
 		}
-		return from, to - from
+		first, chosenSeeds = from, to-from
 	case *runsFlag > 0:
-		return *seedFlag, *runsFlag
+		chosenSeeds = *runsFlag
 	case isFlagGiven("seed"):
-		return *seedFlag, 1
+		chosenSeeds = 1
 	case testing.Short():
-		return 0, 4
+		chosenSeeds = 4
+	default:
+		chosenSeeds = 24
 	}
-	return 0, 24
+	options := simrun.Options{Plan: *planFlag, Effects: int(*effectsFlag), Instant: *instantFlag, Restores: *restoreFlag, NoBackups: *bareFlag}
+	chosen, err = options.Config(first)
+	return err
 }
 
 // TestSeed runs a cluster under the faults of each seed.
@@ -100,47 +117,16 @@ func chosenSeeds(t *testing.T) (first, runs uint64) {
 // has in flight, and on the rates of requests and bytes that are set
 // Spec L1, L2, L3, L4, L5, L12, R49, L6, L8, L10, L11, L13.
 func TestSeed(t *testing.T) {
-	first, runs := chosenSeeds(t)
-	if runs == 1 {
-		printRun(t, first)
+	if chosenSeeds == 1 {
+		printRun(t, chosen)
 		return
 	}
-	var (
-		mu    sync.Mutex
-		sum   story.Totals
-		wg    sync.WaitGroup
-		seeds = make(chan uint64)
-		begin = time.Now()
-		bad   int
-		kinds = breaches{}
-	)
-	for range runtime.GOMAXPROCS(0) {
-		wg.Go(func() {
-			for seed := range seeds {
-				c := configOf(t, seed)
-				c.Cover = testing.Verbose()
-				r := sim.Guarded(c)
-				mu.Lock()
-				sum.Add(story.TotalsOf(r))
-				if r.Breach != nil {
-					bad++
-					kinds.add(seed, r)
-				}
-				mu.Unlock()
-			}
-		})
-	}
-	for i := range runs {
-		seeds <- first + i
-	}
-	close(seeds)
-	wg.Wait()
-	if bad > 0 {
-		t.Errorf("%d of %d seeds broke a law:\n%s", bad, runs, kinds.text(t))
-	}
+	c, begin := chosen, time.Now()
+	c.Cover = testing.Verbose()
+	sum := eachSeed(t, c, chosenSeeds, func(*sim.Report) {}).Totals
 	if testing.Verbose() {
 		took := time.Since(begin)
-		fmt.Printf("%d seeds in %v, %.0f effects/s\n%s", runs, took.Round(time.Millisecond), float64(sum.Effects)/took.Seconds(), sum.Text())
+		fmt.Printf("%d seeds in %v, %.0f effects/s\n%s", chosenSeeds, took.Round(time.Millisecond), float64(sum.Effects)/took.Seconds(), sum.Text())
 	}
 }
 
@@ -151,12 +137,12 @@ func TestSeedsRepeat(t *testing.T) {
 	for seed := range uint64(3) {
 		var logs [3]bytes.Buffer
 		c := sim.Config{Seed: seed, Effects: 1500, Scene: clients.Nova, Log: &logs[0]}
-		a := sim.Run(c)
+		a := mustHold(t, c)
 		c.Log = &logs[1]
-		sim.Run(c)
+		mustHold(t, c)
 		plan := a.Plan
 		c.Seed, c.Plan, c.Tape, c.Log = 0, &plan, a.Tape, &logs[2]
-		sim.Run(c)
+		mustHold(t, c)
 		if logs[0].String() != logs[1].String() || logs[0].String() != logs[2].String() {
 			t.Errorf("seed %d gives %d, %d and from its tape %d bytes of story", seed, logs[0].Len(), logs[1].Len(), logs[2].Len())
 		}
@@ -164,19 +150,19 @@ func TestSeedsRepeat(t *testing.T) {
 }
 
 // printRun runs one seed. With -v it prints an overview, and with -lines the end of the log.
-func printRun(t *testing.T, seed uint64) {
+func printRun(t *testing.T, c sim.Config) {
 	var log bytes.Buffer
 	var events []*sim.Event
 	var overview story.Overview
-	c := configOf(t, seed)
 	c.Log, c.Watch = &log, func(e *sim.Event) {
 		events = append(events, e)
 		overview.Watch(e)
 	}
-	r := sim.Guarded(c)
+	run := runner.Run(c)
+	r := run.Report
 	if isFlagGiven("lines") {
-		fmt.Println(tail(log.String(), *linesFlag))
-		fmt.Printf("seed %d: a log of %d lines, sum %016x\n", seed, strings.Count(log.String(), "\n"), r.Sum)
+		fmt.Println(tail(log.String(), int(min(*linesFlag, uint64(r.Lines)))))
+		fmt.Printf("seed %d: a log of %d lines, sum %016x\n", c.Seed, strings.Count(log.String(), "\n"), r.Sum)
 		fmt.Println("plan:", r.Plan)
 		fmt.Print(r.Count.String())
 	}
@@ -186,62 +172,16 @@ func printRun(t *testing.T, seed uint64) {
 			fmt.Printf("For the log, add -lines %d. For a page: nova sim replay SEED --html FILE\n", r.Lines)
 		}
 	}
+	result := simrun.Range{Config: c, From: c.Seed, To: c.Seed + 1}
+	result.Add(run)
 	if r.Breach != nil {
-		fmt.Println(story.Tell(events, r.Breach).Text())
-		t.Errorf("seed %d: %v\n    repeat it: %s%s", seed, r.Breach, r.Again(), writeRecord(t, configOf(t, seed)))
+		fmt.Print(story.Tell(events, r.Breach).Text(), "\n\n")
+		found.announce(t, run)
+		t.Errorf("Seed %d has violated an invariant, as printed above. This test repeats it: %s", c.Seed, r.Again())
 	}
-}
-
-// writeRecord runs what broke a law again, and writes its record, unless -record is empty.
-func writeRecord(t interface{ Error(...any) }, c sim.Config) string {
-	if *recordFlag == "" {
-		return ""
+	if result.Missed() != nil {
+		t.Error(simrun.Novasim.MissedTargets(&result, ""))
 	}
-	dir := *recordFlag
-	if !filepath.IsAbs(dir) { // A test runs in its package's folder, and the command is typed in the root.
-		dir = filepath.Join("..", dir)
-	}
-	path, err := record.Run(c).Record.Write(dir)
-	if err != nil {
-		t.Error(err)
-	}
-	return "\n    its record: go run ./cmd/novasim replay --story " + strconv.Quote(filepath.Join(*recordFlag, filepath.Base(path)))
-}
-
-// breaches groups what was found: breaches that differ in their numbers only are
-// of one kind, and the shortest story stands for all of them.
-type breaches map[string]*foundBreach
-
-type foundBreach struct {
-	n    int
-	seed uint64
-	r    *sim.Report
-}
-
-func (b breaches) add(seed uint64, r *sim.Report) {
-	k := shrink.BreachKind(r.Breach)
-	f := b[k]
-	if f == nil {
-		f = &foundBreach{seed: seed, r: r}
-		b[k] = f
-	}
-	f.n++
-	if r.Lines < f.r.Lines || r.Lines == f.r.Lines && seed < f.seed {
-		f.seed, f.r = seed, r
-	}
-}
-
-// text lists the kinds, and writes the record of each.
-func (b breaches) text(t *testing.T) string {
-	keys := slices.Collect(maps.Keys(b))
-	slices.SortFunc(keys, func(x, y string) int { return cmp.Or(b[y].n-b[x].n, strings.Compare(x, y)) })
-	var out strings.Builder
-	for _, k := range keys {
-		f := b[k]
-		fmt.Fprintf(&out, "%5d ×  seed %d (%s): %v\n         repeat it: %s%s\n",
-			f.n, f.seed, f.r.Plan, f.r.Breach, f.r.Again(), writeRecord(t, configOf(t, f.seed)))
-	}
-	return out.String()
 }
 
 // Enough seeds reach every operation, outcome, verdict, fault, law and request,
@@ -256,35 +196,17 @@ func TestSeedsReachEverything(t *testing.T) {
 		t.Skip("some hundred seeds")
 	}
 	var (
-		mu      sync.Mutex
-		wg      sync.WaitGroup
 		sum     sim.Count
 		lengths []int64
 		counts  []sim.Count
-		seeds   = make(chan uint64)
 	)
-	for range runtime.GOMAXPROCS(0) {
-		wg.Go(func() {
-			for seed := range seeds {
-				c := configOf(t, seed)
-				c.Cover = true
-				r := sim.Run(c)
-				mu.Lock()
-				sum.Add(&r.Count)
-				counts = append(counts, r.Count)
-				lengths = append(lengths, r.Count.Effects)
-				if r.Breach != nil {
-					t.Errorf("seed %d: law %d: %s%s", seed, r.Breach.Law, r.Breach.What, writeRecord(t, c))
-				}
-				mu.Unlock()
-			}
-		})
-	}
-	for seed := range uint64(200) {
-		seeds <- 7_000_000 + seed
-	}
-	close(seeds)
-	wg.Wait()
+	c := chosen
+	c.Seed, c.Cover = 7_000_000, true
+	eachSeed(t, c, 200, func(r *sim.Report) {
+		sum.Add(&r.Count)
+		counts = append(counts, r.Count)
+		lengths = append(lengths, r.Count.Effects)
+	})
 	for _, what := range coverage.Uncovered(&sum) {
 		t.Errorf("never: %s", what)
 	}
@@ -323,23 +245,29 @@ func checkCrashPointExcuses(t *testing.T, c *sim.Count) {
 
 // With -seed the package runs that seed alone, and prints text.
 func TestSeedFlagRunsOneSeed(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), os.Args[0], "-seed", "7", "-effects", "1500", "-lines", "1000000", "-test.v").Output()
+	skipAfterViolation(t)
+	out, err := exec.CommandContext(t.Context(), os.Args[0], "-record=", "-seed", "7", "-effects", "1500", "-lines", "1000000", "-test.v").Output()
 	if tests := bytes.Count(out, []byte("=== RUN")); err != nil || tests != 1 || slices.Contains(out, 0) || !bytes.Contains(out, []byte("seed 7: a log of")) {
 		t.Errorf("%v: %d tests ran; the first NUL is at %d", err, tests, bytes.IndexByte(out, 0))
 	}
 }
 
 func TestSeedFlagsPrintLittle(t *testing.T) {
+	skipAfterViolation(t)
 	for flags, want := range map[string]string{
-		"-seed 7":             "\nseed 7: every invariant holds\n",
-		"-seeds 7":            "\nseed 7: every invariant holds\n",
-		"-seeds 7..9":         "\n2 seeds in ",
-		"-seed 7 -runs 2":     "\n2 seeds in ",
-		"-seeds 9..7":         "A below B",
-		"-seeds 7..9 -seed 7": "leave out -seed",
+		"-seed 7":                         "\nseed 7: every invariant holds\n",
+		"-seeds 7":                        "\nseed 7: every invariant holds\n",
+		"-seeds 7..9":                     "\n2 seeds in ",
+		"-seed 7 -runs 2":                 "\n2 seeds in ",
+		"-seed 010":                       "\nseed 10: every invariant holds\n",
+		"-seeds 7..9 -plan late=5,slow=7": "\n2 seeds in ",
+		"-seed 7 -effects 99999999":       "--effects 99999999: give how many",
+		"-seed 7 -restores -no-backups":   "--restores needs backups",
+		"-seeds 9..7":                     "A below B",
+		"-seeds 7..9 -seed 7":             "leave out -seed",
 	} {
 		// The output says whether it has passed.
-		out, _ := exec.CommandContext(t.Context(), os.Args[0], strings.Fields(flags+" -effects 50 -instant -test.v")...).Output()
+		out, _ := exec.CommandContext(t.Context(), os.Args[0], strings.Fields("-effects 50 -instant -record= -test.v "+flags)...).Output()
 		if !bytes.Contains(out, []byte(want)) || bytes.Count(out, []byte("\n")) > 16 {
 			t.Errorf("%s: want %q in at most 16 lines:\n%.2000s", flags, want, out)
 		}

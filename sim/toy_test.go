@@ -231,7 +231,7 @@ func TestRunsRepeat(t *testing.T) {
 			t.Fatalf("seed %d: two runs differ (%d and %d and %d lines)", seed, ra.Lines, rb.Lines, rc.Lines)
 		}
 		if ra.Breach != nil {
-			t.Errorf("seed %d: %v\n%s", seed, ra.Breach, tail(a.String(), 30))
+			t.Fatalf("seed %d: %v\n%s", seed, ra.Breach, tail(a.String(), 30))
 		}
 	}
 }

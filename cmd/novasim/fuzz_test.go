@@ -10,9 +10,9 @@ import (
 	"nova/internal/testkit/tier"
 )
 
-// TestMain lets the test binary stand in for novasim when a search starts its workers.
+// TestMain lets the test binary stand in for novasim when a search starts its workers, or a test needs a process.
 func TestMain(m *testing.M) {
-	if slices.Index(os.Args, "fuzz") == 1 {
+	if slices.Index(os.Args, "fuzz") == 1 || slices.Index(os.Args, "replay") == 1 {
 		main()
 	}
 	os.Exit(m.Run())

@@ -275,7 +275,7 @@ func runSimulator(cmd *exec.Cmd) (s simulated) {
 		s.cpu = p.UserTime() + p.SystemTime()
 	}
 	for in := bufio.NewScanner(strings.NewReader(stdout.String())); in.Scan(); {
-		if strings.HasPrefix(in.Text(), "missed: ") { // These seeds never came to the target of -at, and others may.
+		if strings.HasPrefix(in.Text(), "missed: ") { // These seeds never came to a target of -at or -plan, and others may.
 			s.err = nil
 		}
 		rest, ok := strings.CutPrefix(in.Text(), "broken: ")

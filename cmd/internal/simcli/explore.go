@@ -1,6 +1,7 @@
 package simcli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ With --strategy it samples the same models instead: at random, with few preempti
 It exits with 1 on a violation, and prints a shortest path to it. It also exits with 1 if
 a model's number of states differs from the recorded one.`,
 		Args: cli.Args(cobra.NoArgs),
-		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			out := c.OutOrStdout()
 			if !list && len(o.Worlds) == 0 && !all && !standalone {
 				return cli.Usage(c, errors.New("nothing was searched: give --all, or --world with some of the names that --list prints"))
@@ -56,7 +57,8 @@ a model's number of states differs from the recorded one.`,
 			if err != nil && !standalone { // faults/mutants gives the same flags to every strategy.
 				return err
 			}
-			err = o.Do(out)
+			worlds := cmp.Or(strings.Join(o.Worlds, ", "), "all bounded models")
+			err = unlessInterrupted(ctx, "searching "+worlds, func() error { return o.Do(out) })
 			if errors.Is(err, explore.ErrBroken) || errors.Is(err, explore.ErrCount) {
 				return cli.Fail(c, err)
 			}

@@ -9,6 +9,7 @@ import (
 	"nova/core/law"
 	"nova/core/transcript"
 	"nova/faults"
+	"nova/internal/simrun"
 	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
@@ -81,6 +82,7 @@ func TestFlagsThatDoNotApply(t *testing.T) {
 		{"run --seeds 6 --effects 50 --record " + under, 1, "--record " + under + " cannot be written: "},
 		{"replay 6 --effects 50 --html " + under, 1, "cannot be written: "},
 		{"shrink 6 --effects 50 --output " + under, 1, "cannot be written: "},
+		{"run --at put-before-commit --plan at=lost-race,at=settle-member", 2, "leave out --at, or at=settle-member"},
 		{"run --at put-before-commit=after", 2, `leave "=after" out`},
 	} {
 		code, out, errs := nova(t, "", append([]string{"sim"}, strings.Fields(c.args)...)...)
@@ -121,16 +123,16 @@ func TestAgainIsTheSame(t *testing.T) {
 			t.Fatal(err)
 		}
 		f := c.Flags()
-		s.plan, _ = f.GetString("plan")
-		s.at, _ = f.GetString("at")
-		s.effects, _ = f.GetInt("effects")
-		s.instant, _ = f.GetBool("instant")
-		cfg, err := s.config(11)
+		s.Plan, _ = f.GetString("plan")
+		s.At, _ = f.GetString("at")
+		s.Effects, _ = f.GetInt("effects")
+		s.Instant, _ = f.GetBool("instant")
+		cfg, err := s.Config(11)
 		if err != nil {
 			t.Fatal(err)
 		}
 		r := sim.Run(cfg)
-		again := "nova sim replay " + seedArguments(&cfg, r)
+		again := "nova sim replay " + simrun.Arguments(cfg, r)
 		_, want, _ := nova(t, "", append([]string{"sim", "replay", "11"}, strings.Fields(flags)...)...)
 		_, got, _ := nova(t, "", words(again)[1:]...)
 		if want != got || len(want) < 1000 {
@@ -141,12 +143,12 @@ func TestAgainIsTheSame(t *testing.T) {
 	plan := faults.Plan{}
 	cfg := sim.Config{Seed: 4, Plan: &plan, Effects: 200, NoGuard: true, Instant: true}
 	r := &sim.Report{Plan: plan, Breach: &law.Breach{}}
-	if _, err := (&simRun{}).reportViolation(&out, cfg, r); err != nil || !strings.Contains(out.String(), " nova sim replay 4 --plan none --effects 200 --no-guard --instant\n") {
+	if _, err := (&simRun{}).reportViolation(&out, simrun.Run{Config: cfg, Report: r}); err != nil || !strings.Contains(out.String(), " nova sim replay 4 --plan none --effects 200 --no-guard --instant\n") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 
 	for want, c := range map[string]sim.Config{"0 --restores": {Restores: true}, "0 --no-backups": {NoBackups: true}} {
-		if got := seedArguments(&c, nil); got != want {
+		if got := simrun.Arguments(c, nil); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -169,7 +171,7 @@ func words(s string) (out []string) {
 // Spec I22.
 func TestOnwardAgain(t *testing.T) {
 	r := recordingFlags{from: 31, seed: 7, whole: true, clients: true}
-	s := simFlags{plan: "late=5 cut-after=7", effects: 90}
+	s := simFlags{simrun.Options{Plan: "late=5 cut-after=7", Effects: 90}}
 	if got, want := r.showCommand([]string{"a journal"}, &s), "nova sim replay 'a journal' --from 31 --seed 7 --plan 'late=5 cut-after=7' --effects 90 --whole --clients --log"; got != want {
 		t.Errorf("%s", got)
 	}

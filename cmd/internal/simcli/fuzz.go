@@ -4,30 +4,29 @@ import (
 	"context"
 	"errors"
 	"os"
-	"os/signal"
 	"runtime"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/cli"
 	"nova/cmd/internal/fuzz"
+	"nova/internal/simrun"
 	"nova/sim/clients"
 )
 
 func newSimFuzz(standalone bool) *cobra.Command {
-	o := fuzz.Options{Program: "nova sim", Quote: shellWord}
+	o := fuzz.Options{Program: string(simrun.Nova), Quote: simrun.ShellWord}
 	if standalone {
-		o.Program = "go run ./cmd/novasim"
+		o.Program = string(simrun.Novasim)
 	}
 	var first uint64
 	var isWorker bool
 	c := &cobra.Command{
 		Use:   "fuzz [--for 8h] [--dir DIR]",
 		Short: "Search new seeds for hours, and keep a shrunk record of each distinct failure",
-		Long: `Runs new seeds on all cores, every fifth with restores, until the time is over or it is
+		Long: `Runs new seeds on all cores, every fifth with --restores, until the time is over or it is
 interrupted. The same command continues where it has stopped, also after a kill.
 
 Failures are the same if their messages differ only in numbers and names. The directory
@@ -55,8 +54,6 @@ It ends with the command that repeats each failure, and exits with 1 if there is
 			}
 			o.Worker = append(strings.Fields(c.CommandPath()), "--as-worker")
 			o.Worker[0], o.Progress = self, c.ErrOrStderr()
-			ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-			defer stop()
 			failures, err := fuzz.Search(ctx, o, c.OutOrStdout())
 			if err == nil && failures > 0 {
 				return cli.Exit(1)

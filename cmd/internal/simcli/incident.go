@@ -2,6 +2,7 @@ package simcli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -70,15 +71,18 @@ func replayIncident(c *cobra.Command, path string) error {
 	return cli.Exit(1)
 }
 
-// shrinkIncident is story.Shrink for an incident file.
-func shrinkIncident(out io.Writer, path, into string, budget time.Duration, scene func(*sim.Sim)) error {
+// shrinkIncident is story.ShrinkContext for an incident file.
+func shrinkIncident(ctx context.Context, out io.Writer, path, into string, budget time.Duration, scene func(*sim.Sim)) error {
 	f, err := readIncident(path)
 	if err != nil {
 		return err
 	}
-	rec, err := replay.RecordOfIncident(f)
-	if err != nil {
+	var rec *record.Record
+	if err := unlessInterrupted(ctx, "replaying "+path, func() (err error) {
+		rec, err = replay.RecordOfIncident(f)
+		return err
+	}); err != nil {
 		return err
 	}
-	return story.ShrinkRecord(out, rec, cmp.Or(into, strings.TrimSuffix(path, filepath.Ext(path))+record.Ext), budget, scene)
+	return story.ShrinkRecordContext(ctx, out, rec, cmp.Or(into, strings.TrimSuffix(path, filepath.Ext(path))+record.Ext), budget, scene)
 }

@@ -1,7 +1,6 @@
 package simcli
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/cli"
+	"nova/internal/simrun"
 	"nova/sim/record"
 	"nova/sim/replay"
 )
@@ -108,7 +108,7 @@ func (r *recordingFlags) compare(out io.Writer, dirs []string) (same bool, err e
 	for _, dir := range dirs {
 		res, err := replay.Replay(dir, replay.Options{Process: r.process, To: r.to})
 		if err == nil && len(dirs) > 1 {
-			_, err = fmt.Fprintf(out, "%s:\n", shellWord(dir))
+			_, err = fmt.Fprintf(out, "%s:\n", simrun.ShellWord(dir))
 		}
 		if err == nil {
 			err = res.Print(out)
@@ -164,7 +164,7 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dirs []string, s 
 	if err := ofOnward.check(c, "--from"); err != nil {
 		return err
 	}
-	cfg, err := s.config(r.seed)
+	cfg, err := s.Config(r.seed)
 	switch {
 	case err != nil:
 		return cli.Usage(c, err)
@@ -174,13 +174,12 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dirs []string, s 
 		return cli.Usage(c, fmt.Errorf("--plan: at=… does not go with --from: %s", ofOnward["at"]))
 	}
 	out := c.OutOrStdout()
-	b := bufio.NewWriter(out)
-	g := replay.ContinueOptions{From: r.from, Seed: r.seed, Plan: cfg.Plan, Effects: s.effects, Whole: r.whole, Clients: r.clients}
+	g := replay.ContinueOptions{From: r.from, Seed: r.seed, Plan: cfg.Plan, Effects: s.Effects, Whole: r.whole, Clients: r.clients}
 	if log {
-		g.Log = withHeading(b)
+		g.Log = withHeading(out)
 	}
 	on, err := replay.ContinueFleet(dirs, g)
-	if err := errors.Join(err, b.Flush()); err != nil {
+	if err != nil {
 		return err
 	}
 	if err := on.Print(out); err != nil {
@@ -204,14 +203,14 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dirs []string, s 
 func (r *recordingFlags) showCommand(dirs []string, s *simFlags) string {
 	b := "nova sim replay"
 	for _, dir := range dirs {
-		b += " " + shellWord(dir)
+		b += " " + simrun.ShellWord(dir)
 	}
 	b += fmt.Sprintf(" --from %d --seed %d", r.from, r.seed)
-	if s.plan != "" {
-		b += " --plan " + shellWord(s.plan)
+	if s.Plan != "" {
+		b += " --plan " + simrun.ShellWord(s.Plan)
 	}
-	if s.effects > 0 {
-		b += fmt.Sprintf(" --effects %d", s.effects)
+	if s.Effects > 0 {
+		b += fmt.Sprintf(" --effects %d", s.Effects)
 	}
 	if r.whole {
 		b += " --whole"

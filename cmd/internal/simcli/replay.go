@@ -1,12 +1,12 @@
 package simcli
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +14,7 @@ import (
 	"nova/cmd/internal/cli"
 	"nova/core/incident"
 	"nova/internal/human"
+	"nova/internal/simrun"
 	"nova/sim"
 	"nova/sim/html"
 	"nova/sim/record"
@@ -27,6 +28,37 @@ func newSimReplay() *cobra.Command {
 	var log, tell bool
 	var page, picture string
 	var recording recordingFlags
+	run := func(c *cobra.Command, given []string) error {
+		out := c.OutOrStdout()
+		info, gone := os.Stat(given[0])
+		if tell && (gone != nil || info.IsDir()) {
+			return cli.Usage(c, fmt.Errorf("--story needs a record's file, and %q is none", given[0]))
+		}
+		if gone == nil && info.IsDir() || len(given) > 1 {
+			return replayJournals(c, given, &recording, &flags, log)
+		}
+		if err := errors.Join(ofJournals.check(c, "a seed or a record"), canWrite("--html", page), canWrite("--picture", picture)); err != nil {
+			return err
+		}
+		if isIncident(given[0]) {
+			return replayIncident(c, given[0])
+		}
+		seed, err := human.ParseUint(given[0])
+		if err != nil {
+			if gone != nil {
+				return cli.Usage(c, fmt.Errorf("%q is no seed, and no file: %w", given[0], gone))
+			}
+			if err := ofSeeds.check(c, "a record"); err != nil {
+				return err
+			}
+			return replayFile(out, given[0], log, tell, page, picture)
+		}
+		cfg, err := flags.Config(seed)
+		if err != nil {
+			return cli.Usage(c, err)
+		}
+		return replaySeed(out, cfg, log, page, picture)
+	}
 	c := &cobra.Command{
 		Use:   "replay SEED|FILE|JOURNAL...",
 		Short: "Replay a seed, the record of a run, or a journal from production",
@@ -51,36 +83,12 @@ With an incident file: prints it, and says whether this build repeats it.
 
 It exits with 1 if an invariant is violated, the guard objects, or a machine diverges.`,
 		Args: cli.Args(cobra.MinimumNArgs(1)),
-		RunE: cli.Action(func(_ context.Context, c *cobra.Command, given []string) error {
-			out := c.OutOrStdout()
-			info, gone := os.Stat(given[0])
-			if tell && (gone != nil || info.IsDir()) {
-				return cli.Usage(c, fmt.Errorf("--story needs a record's file, and %q is none", given[0]))
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, given []string) error {
+			what := strings.Join(given, " ")
+			if _, err := human.ParseUint(what); err == nil {
+				what = "seed " + what
 			}
-			if gone == nil && info.IsDir() || len(given) > 1 {
-				return replayJournals(c, given, &recording, &flags, log)
-			}
-			if err := errors.Join(ofJournals.check(c, "a seed or a record"), canWrite("--html", page), canWrite("--picture", picture)); err != nil {
-				return err
-			}
-			if isIncident(given[0]) {
-				return replayIncident(c, given[0])
-			}
-			seed, err := human.ParseUint(given[0])
-			if err != nil {
-				if gone != nil {
-					return cli.Usage(c, fmt.Errorf("%q is no seed, and no file: %w", given[0], gone))
-				}
-				if err := ofSeeds.check(c, "a record"); err != nil {
-					return err
-				}
-				return replayFile(out, given[0], log, tell, page, picture)
-			}
-			cfg, err := flags.config(seed)
-			if err != nil {
-				return cli.Usage(c, err)
-			}
-			return replaySeed(out, cfg, log, page, picture)
+			return unlessInterrupted(ctx, "replaying "+what, func() error { return run(c, given) })
 		}),
 	}
 	f := c.Flags()
@@ -110,27 +118,21 @@ func replaySeed(out io.Writer, cfg sim.Config, log bool, page, picture string) e
 			return err
 		}
 	}
-	b := bufio.NewWriter(out)
-	cfg.Log = withHeading(b)
-	r := sim.Guarded(cfg)
-	if err := b.Flush(); err != nil {
-		return err
-	}
-	return verdictOf(out, r)
+	cfg.Log = withHeading(out)
+	return verdictOf(out, sim.Guarded(cfg))
 }
 
-// withHeading begins a log.
-func withHeading(log *bufio.Writer) *bufio.Writer {
-	_, _ = log.WriteString(sim.LogHeading) // Flush reports the error.
+// withHeading begins a log. The log has no buffer, so that its last line is there if the run never ends or kills the process.
+func withHeading(log io.Writer) io.Writer {
+	_, _ = io.WriteString(log, sim.LogHeading) // Whoever writes the verdict after the log reports the error.
 	return log
 }
 
 // replayFile runs a record again.
 func replayFile(out io.Writer, path string, log, tell bool, page, picture string) error {
-	b := bufio.NewWriter(out)
 	var events io.Writer
 	if log {
-		events = withHeading(b)
+		events = withHeading(out)
 	}
 	if page+picture != "" {
 		rec, err := record.Read(path)
@@ -141,10 +143,7 @@ func replayFile(out io.Writer, path string, log, tell bool, page, picture string
 			return err
 		}
 	}
-	err := story.Replay(b, events, path, replay.Scene)
-	if err := b.Flush(); err != nil {
-		return err
-	}
+	err := story.Replay(out, events, path, replay.Scene)
 	if !errors.Is(err, story.ErrBroken) {
 		return err
 	}
@@ -201,23 +200,30 @@ func newSimShrink() *cobra.Command {
 		Use:   "shrink FILE|SEED",
 		Short: "Shrink the record of a failing run, and summarise it",
 		Long: `Removes faults, actors, requests, restarts and reorderings from the record of a failing
-run, for as long as the same invariant is violated. It writes the smaller record, and
-prints the history of the affected object in at most 20 lines.
+run, for as long as the same invariant is violated, or the same line panics. It writes the
+smaller record, and prints the history of the affected object in at most 20 lines. Ctrl-C
+ends the search early, and the smallest record so far is written.
 
 FILE may also be an incident file of nova incident get. Use the build that wrote it: the
 record then fails until the bug is fixed, and is ready for scenarios/regress.`,
 		Args: cli.Args(cobra.ExactArgs(1)),
-		RunE: cli.Action(func(_ context.Context, c *cobra.Command, given []string) error {
+		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, given []string) error {
 			out, path := c.OutOrStdout(), given[0]
 			if err := canWrite("--output", into); err != nil {
 				return err
 			}
 			if seed, err := human.ParseUint(path); err == nil {
-				cfg, err := flags.config(seed)
+				cfg, err := flags.Config(seed)
 				if err != nil {
 					return cli.Usage(c, err)
 				}
-				rec := record.Run(cfg).Record
+				var rec *record.Record
+				if err := unlessInterrupted(ctx, "running seed "+simrun.Arguments(cfg, nil), func() error {
+					rec = record.Run(cfg).Record
+					return nil
+				}); err != nil {
+					return err
+				}
 				if rec.Breach == nil {
 					_, err := fmt.Fprintf(out, "seed %d violates no invariant: there is nothing to shrink\n", seed)
 					return err
@@ -233,11 +239,11 @@ record then fails until the bug is fixed, and is ready for scenarios/regress.`,
 				return err
 			}
 			sim.CollectSeldom()
-			shrinkFile := story.Shrink
+			shrinkFile := story.ShrinkContext
 			if isIncident(path) {
 				shrinkFile = shrinkIncident
 			}
-			err := shrinkFile(out, path, into, budget, replay.Scene)
+			err := shrinkFile(ctx, out, path, into, budget, replay.Scene)
 			if errors.Is(err, shrink.ErrHolds) || errors.Is(err, replay.ErrNotReproduced) || errors.Is(err, incident.ErrDamaged) {
 				return cli.Fail(c, err)
 			}

@@ -13,14 +13,14 @@ import (
 	"nova/cmd/internal/cli"
 	"nova/faults"
 	"nova/internal/human"
+	"nova/internal/simrun"
 	"nova/sim"
 	"nova/sim/record"
-	"nova/sim/story"
 )
 
 func newSimRun(standalone bool) *cobra.Command {
 	var flags simFlags
-	o := simRun{record: "records", parallel: runtime.GOMAXPROCS(0)}
+	o := simRun{records: simrun.Records{Dir: "records"}, parallel: runtime.GOMAXPROCS(0)}
 	if standalone {
 		o = simRun{terse: true, parallel: 1}
 	}
@@ -34,7 +34,8 @@ crash table. If one fails, it prints the violation, and commands to repeat and s
 
 It exits with 1 on a violation. With 100 seeds or more under their own plans, it also
 does so if an invariant was never checked, a fault never injected, or a duty never ran.
-With --at it does so if no seed has injected that fault.
+It also does so if no seed has injected the fault at a target of --at or --plan.
+If it is interrupted, it names the seeds that were running.
 
 With --cover it repeats runs that passed a crash point at which no process has crashed,
 and injects the crash there. It exits with 1 if anything without an exemption remains
@@ -46,11 +47,14 @@ seeds search for it first. Of so many seeds, 3% must crash at each row of the cr
 			if err != nil {
 				return cli.Usage(c, err)
 			}
-			cfg, err := flags.config(from)
+			cfg, err := flags.Config(from)
+			if err == nil {
+				err = simrun.CheckTargets(&cfg)
+			}
 			if err != nil {
 				return cli.Usage(c, err)
 			}
-			if err := errors.Join(canFill("--record", o.record), canWrite("--html", o.page)); err != nil {
+			if err := errors.Join(canFill("--record", o.records.Dir), canWrite("--html", o.page)); err != nil {
 				return err
 			}
 			return o.seeds(ctx, c.OutOrStdout(), c.ErrOrStderr(), cfg, from, to)
@@ -61,11 +65,11 @@ seeds search for it first. Of so many seeds, 3% must crash at each row of the cr
 	f.BoolVar(&o.all, "all", false, "continue after a violation")
 	f.BoolVar(&o.cover, "cover", false, "fail where something was not reached")
 	f.BoolVar(&o.counters, "counters", false, "also print every counter, and with --cover every exemption")
-	f.StringVar(&o.record, "record", o.record, "the folder into which the record of a failing run is written (empty: nowhere)")
+	f.StringVar(&o.records.Dir, "record", o.records.Dir, "the folder into which the record of a failing run is written (empty: nowhere)")
 	f.StringVar(&o.page, "html", "", "write a run as a page: the first that fails, else the last")
 	f.IntVar(&o.parallel, "parallel", o.parallel, "seeds to run in parallel; the output does not depend on it")
 	f.BoolVar(&o.progress, "progress", false, "print progress to standard error")
-	f.StringVar(&o.planted, "planted", "", "the name of the mutant in this build, for the record")
+	f.StringVar(&o.records.Mutant, "planted", "", "the name of the mutant in this build, for the record")
 	flags.register(f)
 	return c
 }
@@ -83,28 +87,32 @@ type simRun struct {
 	all, cover, progress bool
 	counters             bool
 	parallel             int
-	record, page         string
-	planted              string
+	page                 string
+	records              simrun.Records
 	terse                bool // print the lines that faults/mutants reads, and no coverage unless asked
 }
 
-// reportViolation prints the violation of a run, and writes its record. It returns the record's path, if any.
-func (o *simRun) reportViolation(out io.Writer, c sim.Config, r *sim.Report) (path string, err error) {
-	if o.record != "" {
-		rec := record.Run(c).Record
-		rec.Planted = o.planted
-		path, err = rec.Write(o.record)
-	}
-	text := o.failure(&c, r, path)
+// reportViolation prints the violation of a run, writes its record, and prints the commands that repeat and shrink
+// it. It returns the record's path, if any.
+func (o *simRun) reportViolation(out io.Writer, run simrun.Run) (path string, err error) {
+	text := simrun.Violation(run)
 	if o.terse {
-		text = brokenLines(&c, r, path)
+		text = brokenLines(&run.Config, run.Report)
 	}
-	_, unwritten := io.WriteString(out, text)
+	_, unwritten := io.WriteString(out, text) // It comes first, since another seed may kill the process meanwhile.
+	path, err = o.records.Write(run)
+	text = o.program().Commands(run, path)
+	if o.terse && path != "" {
+		text = fmt.Sprintf("  its record: %s\n%s", path, text)
+	}
+	if unwritten == nil {
+		_, unwritten = io.WriteString(out, text)
+	}
 	return path, errors.Join(err, unwritten)
 }
 
 // brokenLines describes a violation for programs.
-func brokenLines(c *sim.Config, r *sim.Report, recordPath string) string {
+func brokenLines(c *sim.Config, r *sim.Report) string {
 	text := fmt.Sprintf("broken: law=%d seed=%d effects=%d %s\n", r.Breach.Law, c.Seed, r.Count.Effects, strings.Join(strings.Fields(r.Breach.What), " "))
 	if r.Objection != nil {
 		text += fmt.Sprintf("  objection: %s\n", r.Objection.What)
@@ -112,85 +120,79 @@ func brokenLines(c *sim.Config, r *sim.Report, recordPath string) string {
 	if c.Plan != nil || c.At != (faults.Aim{}) {
 		text += fmt.Sprintf("  with the plan %q\n", r.Plan.String())
 	}
-	if recordPath != "" {
-		text += fmt.Sprintf("  its record: %s\n", recordPath)
-	}
 	return text
 }
 
 // seeds runs seeds in order.
 func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config, from, to uint64) error {
+	cfg.Seed, cfg.Cover = from, o.cover || o.counters || !o.terse
+	result := rangeResult{Range: simrun.Range{Config: cfg, From: from, To: to}}
 	var failed error
 	p := newSimProgress(errs, o.progress, to-from)
-	result := rangeResult{from: from, to: to}
-	reached := &result.reached
-	goes := func() bool { return ctx.Err() == nil && failed == nil && (result.broken == 0 || o.all) }
-	took := func(c sim.Config, r *sim.Report) {
-		reached.Add(r)
-		result.totals.Add(story.TotalsOf(r))
-		if c.At == cfg.At { // The extra runs of --cover have other targets.
-			result.atTarget += r.AtTarget
-		}
+	goes := func() bool { return failed == nil && (result.Broken == 0 || o.all) }
+	take := func(run simrun.Run) bool {
 		var path string
-		if r.Breach != nil {
-			path, failed = o.reportViolation(out, c, r)
+		if run.Report.Breach != nil {
+			path, failed = o.reportViolation(out, run)
 		}
-		if result.broken == 0 {
-			result.shown, result.report, result.record = c, r, path
+		if result.Broken == 0 {
+			result.shown, result.record = run, path
 		}
-		if r.Breach != nil {
-			result.broken++
-		}
-		p.ran(&reached.Sum, result.broken)
+		result.Add(run)
+		result.reached.Add(run.Report)
+		p.ran(&result.reached.Sum, result.Broken)
+		return goes()
 	}
-	cfg.Cover = o.cover || o.counters || !o.terse
 	sim.CollectSeldom()
-	abreast(o.parallel, from, to, func(seed uint64) func() bool {
-		c := cfg
-		c.Seed = seed
-		r := sim.Guarded(c)
-		return func() bool {
-			took(c, r)
-			return goes()
-		}
-	})
+	runner := simrun.Runner{Parallel: o.parallel}
+	runner.Each(ctx, cfg, to-from, nil, take)
 	if o.cover && goes() {
-		reached.Steer(cfg, func(c sim.Config) {
+		result.reached.Steer(cfg, func(c sim.Config) {
 			if goes() {
-				took(c, sim.Guarded(c))
+				runner.Each(ctx, c, 1, nil, take)
 			}
 		})
 	}
 	p.end()
+	if ctx.Err() != nil {
+		_, err := io.WriteString(out, o.program().Interrupted(runner.Unfinished()))
+		failed = errors.Join(failed, err)
+	}
 	if failed != nil {
 		return failed
 	}
-	if o.page != "" && reached.Sum.Runs > 0 {
-		if err := writePage(out, o.page, record.Run(result.shown).Record); err != nil {
+	return o.conclude(ctx, out, &result)
+}
+
+// conclude writes the page, and prints the verdict on a range.
+func (o *simRun) conclude(ctx context.Context, out io.Writer, result *rangeResult) error {
+	cfg := &result.Config
+	if o.page != "" && result.Runs > 0 {
+		if err := writePage(out, o.page, record.Run(result.shown.Config).Record); err != nil {
 			return err
 		}
 	}
 	if o.counters || !cfg.Cover || ctx.Err() != nil {
-		if err := o.printCounters(out, &cfg, &result); err != nil {
+		if err := o.printCounters(out, cfg, result); err != nil {
 			return err
 		}
 	}
-	if err := ctx.Err(); err != nil {
-		return errors.New("interrupted")
+	if ctx.Err() != nil {
+		return errInterrupted
 	}
-	if cfg.At != (faults.Aim{}) && result.atTarget == 0 && result.broken == 0 {
-		if _, err := io.WriteString(out, o.missedTarget(&cfg, &result)); err != nil {
+	if len(result.Missed()) > 0 {
+		if _, err := io.WriteString(out, o.missedTargets(result)); err != nil {
 			return err
 		}
 		return cli.Exit(1)
 	}
 	if cfg.Cover {
-		result.gaps = o.gaps(&cfg, &result)
-		if _, err := io.WriteString(out, o.summary(&cfg, &result)); err != nil {
+		result.gaps = o.gaps(cfg, result)
+		if _, err := io.WriteString(out, o.summary(result)); err != nil {
 			return err
 		}
 	}
-	if result.broken > 0 || len(result.gaps) > 0 {
+	if result.Broken > 0 || len(result.gaps) > 0 {
 		return cli.Exit(1)
 	}
 	return nil
@@ -207,7 +209,7 @@ func (o *simRun) gaps(cfg *sim.Config, r *rangeResult) []string {
 // printCounters prints the line of sums that programs read, and with --counters all counters.
 func (o *simRun) printCounters(out io.Writer, cfg *sim.Config, r *rangeResult) error {
 	sum := &r.reached.Sum
-	text := fmt.Sprintf("%s, %d effects, %d broken\n", human.Count(sum.Runs, "seed"), sum.Effects, r.broken)
+	text := fmt.Sprintf("%s, %d effects, %d broken\n", human.Count(sum.Runs, "seed"), sum.Effects, r.Broken)
 	if cfg.Restores {
 		text += sum.Restores.String() + "\n"
 	}

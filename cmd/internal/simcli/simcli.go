@@ -2,7 +2,9 @@
 package simcli
 
 import (
+	"context"
 	"errors"
+	"fmt"
 
 	"nova/cmd/internal/cli"
 
@@ -32,4 +34,19 @@ same seed always gives the same run, here and in "go test ./sim -seed N".`,
 	}
 	c.AddCommand(newSimRun(standalone), newSimFuzz(standalone), newSimExplore(standalone), newSimReplay(), newSimShrink(), newSimMutants(standalone))
 	return c
+}
+
+var errInterrupted = errors.New("interrupted")
+
+// unlessInterrupted returns the result of work that cannot be stopped. If the context ends first, it names the work
+// in its error, and leaves it to the end of the process: with a bug, a run may never end.
+func unlessInterrupted(ctx context.Context, doing string, work func() error) error {
+	result := make(chan error, 1)
+	go func() { result <- work() }()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("%w while %s", errInterrupted, doing)
+	}
 }

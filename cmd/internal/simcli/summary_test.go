@@ -8,6 +8,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/faults"
+	"nova/internal/simrun"
 	"nova/internal/testkit/tier"
 	"nova/sim"
 )
@@ -35,9 +36,9 @@ func TestAPassSaysWhatWasTested(t *testing.T) {
 }
 
 func TestAPassExplainsItsExtraRuns(t *testing.T) {
-	result := rangeResult{to: 1000}
+	result := rangeResult{Range: simrun.Range{To: 1000}}
 	result.reached.Sum.Runs = 1415
-	got := (&simRun{cover: true}).summary(&sim.Config{}, &result)
+	got := (&simRun{cover: true}).summary(&result)
 	if !strings.Contains(got, "1000 simulated clusters (seeds 0 to 999).\nThey also held in 415 extra runs") {
 		t.Error(got)
 	}
@@ -57,7 +58,8 @@ func TestAFailureIsTheViolationAndTwoCommands(t *testing.T) {
 		{sim.Config{Seed: 7}, "my records/7.record", "'my records/7.record' --story", "'my records/7.record'"},
 	} {
 		var o simRun
-		got := o.failure(&c.config, report, c.record) + o.summary(&c.config, &rangeResult{broken: 1})
+		run := simrun.Run{Config: c.config, Report: report}
+		got := simrun.Violation(run) + o.program().Commands(run, c.record) + o.summary(&rangeResult{Range: simrun.Range{Broken: 1}})
 		if want := head + "Repeat it:              nova sim replay " + c.replay + "\nShrink it to its cause: nova sim shrink " + c.shrink + "\n"; got != want {
 			t.Errorf("it says:\n%swant:\n%s", got, want)
 		}
@@ -65,7 +67,7 @@ func TestAFailureIsTheViolationAndTwoCommands(t *testing.T) {
 }
 
 func TestTooFewSeedsFailToCover(t *testing.T) {
-	got := (&simRun{cover: true}).summary(&sim.Config{}, &rangeResult{to: 10, gaps: []string{"duty reap"}})
+	got := (&simRun{cover: true}).summary(&rangeResult{Range: simrun.Range{To: 10}, gaps: []string{"duty reap"}})
 	if !strings.HasPrefix(got, "FAIL: ") || !strings.Contains(got, "duty reap") || !strings.HasSuffix(got, ": nova sim run --seeds 0..1000 --cover\n") {
 		t.Error(got)
 	}
@@ -82,15 +84,21 @@ func TestATargetThatIsNeverReachedFails(t *testing.T) {
 			t.Errorf("exit %d, %d records:\n%s", code, len(files), out)
 		}
 	}
-	const run, reached = "sim run --seeds 7 --effects 1000 --instant ", "serve.rightReadHead:get@star=refusal"
+	// A star begins its chain long before any object can be deleted.
+	const run, reached = "sim run --seeds 0..8 --effects 100 --instant --no-backups ", "serve.mintWriteEpoch:txn@star=slow"
 	for command, want := range map[string]int{
-		short + "--plan at=delete-before-resolve":                        0, // repeats a failure, perhaps after its fix
-		"sim replay 7 --effects 20 --instant --at delete-before-resolve": 0,
-		run + "--plan none --at " + reached:                              0,
-		run + "--plan at=delete-before-resolve --at " + reached:          0,
-		run + "--at delete-before-resolve --plan at=" + reached:          1,
+		short + "--plan at=delete-before-resolve":                             1,
+		"sim replay 7 --effects 20 --instant --at delete-before-resolve":      0,
+		"sim replay 7 --effects 20 --instant --plan at=delete-before-resolve": 0,
+		run + "--plan none --at " + reached:                                   0,
+		run + "--plan at=" + reached:                                          0,
+		run + "--plan at=" + reached + " --at " + reached:                     0,
+		run + "--plan at=delete-before-resolve --at " + reached:               1,
+		run + "--plan at=" + reached + ",at=delete-before-resolve":            1,
+		run + "--at delete-before-resolve --plan at=" + reached:               1,
 	} {
-		if code, out, errs := nova(t, "", strings.Fields(command)...); code != want {
+		code, out, errs := nova(t, "", strings.Fields(command)...)
+		if isNamed := strings.Contains(out, "never injected the fault at delete-before-resolve.\n"); code != want || isNamed != (want == 1) {
 			t.Errorf("%s: exit %d, want %d:\n%.500s%s", command, code, want, out, errs)
 		}
 	}
