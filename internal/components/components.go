@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"nova/internal/failures"
 )
 
 // Test is a test that passes steptest.Property to rapid, after its package: "prod/budget/TestSeedsOfAPool".
@@ -84,15 +86,21 @@ var (
 )
 
 // Failure reads the output of cases that have failed. It returns the first line of the cause, if there is one, and
-// the case that repeats it. If the process has died, that case is unknown, and it returns them all.
+// the case that repeats it. If the process has died, its stack dump names that case. If nothing does, it returns them all.
 func (c Cases) Failure(output string) (cause string, repeat Cases) {
 	if match := complaint.FindStringSubmatch(output); match != nil {
 		cause = strings.Join(match[1:], "")
+		if line := failures.PanicLineIn(output); line != "" && match[3] != "" {
+			cause += " at " + line
+		}
 	}
 	if match := failedSeed.FindStringSubmatch(output); match != nil {
 		if seed, err := strconv.ParseUint(match[1], 10, 64); err == nil {
 			return cause, Cases{c.Test, seed, 1}
 		}
+	}
+	if seed, isNamed := failures.SeedIn(output); isNamed {
+		return cause, Cases{c.Test, seed, 1}
 	}
 	return cause, c
 }

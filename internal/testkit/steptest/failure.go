@@ -1,9 +1,15 @@
 package steptest
 
 import (
+	"flag"
 	"fmt"
 	"regexp"
 	"runtime/debug"
+	"strconv"
+
+	"pgregory.net/rapid"
+
+	"nova/internal/failures"
 )
 
 // violation is the first failure of a case. Later ones are mostly its consequences, and are only logged.
@@ -61,7 +67,42 @@ func (c *Case) failOnPanic() {
 		return
 	}
 	if cause := recover(); cause != nil && !c.Failed() {
-		c.violate(fmt.Sprintf("panic with %T", cause), fmt.Sprint("a client panics: ", cause))
+		line := failures.PanicCallers()[0].Line // A panic must not shrink into one at another line.
+		c.violate("panic at "+line, fmt.Sprint("a client panics: ", cause, " at ", line))
 		c.Logf("%s", debug.Stack())
 	}
+}
+
+// underSeeds lets Go's stack dump name the seed of a case that never ends, or kills its process. Rapid prints a seed
+// only after the case. So this follows rapid's sequence, in which the distance between seeds grows by one with each
+// case. While rapid shrinks a violation, the seed stays that of the case that had it. The first seed is 0 if it is not known.
+func underSeeds(seed uint64, property func(*rapid.T)) func(*rapid.T) {
+	isKnown, hasFailed, passed := seed != 0, false, uint64(0)
+	return func(t *rapid.T) {
+		if !isKnown {
+			property(t)
+			return
+		}
+		hasPassed := false
+		defer func() {
+			hasFailed = hasFailed || t.Failed()
+			isKnown = hasPassed || hasFailed // After a panic, rapid may skip the case or shrink it.
+			if !hasFailed {
+				passed++
+				seed += passed
+			}
+		}()
+		failures.UnderSeed(seed, "", func() { property(t) })
+		hasPassed = true
+	}
+}
+
+// firstSeed returns the seed of the first case under make components, and else 0. A plain go test may begin with the
+// files of old failures.
+func firstSeed() uint64 {
+	if !isSeeded {
+		return 0
+	}
+	seed, _ := strconv.ParseUint(flag.Lookup("rapid.seed").Value.String(), 10, 64) // It was printed from this type.
+	return seed
 }

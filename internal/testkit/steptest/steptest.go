@@ -55,7 +55,7 @@ type Case struct {
 func Property(test func(*Case)) func(*rapid.T) {
 	var shrinking *violation // the first of all cases
 	traced := flag.Lookup("rapid.log").Value.String() == "true"
-	return func(t *rapid.T) {
+	return underSeeds(firstSeed(), func(t *rapid.T) {
 		// The seeded runtime needs one thread, and so does the race detector with a bubble's timers (go.dev/issue/78156).
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 		if rapid.Bool().Draw(t, "small size limits") {
@@ -75,7 +75,7 @@ func Property(test func(*Case)) func(*rapid.T) {
 			t.Fatal(v.message) // Rapid tells failures apart by their line, and so does not shrink one into another.
 		}
 		t.Fatal(v.message)
-	}
+	})
 }
 
 // runInBubble passes a panic on, unless it follows a violation: a case that ends early often leaves a deadlock.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -60,7 +61,7 @@ func (s *search) runComponents(ctx context.Context, b *builder) error {
 		})
 	}
 	if running.Wait() != nil {
-		return errors.New("interrupted")
+		failures = append(failures, errors.New("interrupted"))
 	}
 	return errors.Join(failures...)
 }
@@ -80,12 +81,16 @@ func (s *search) checkComponent(ctx context.Context, cases components.Cases) err
 	}
 	var failed *failedRun
 	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
+	case err != nil && ctx.Err() != nil:
+		if errors.As(err, &failed) && failed.output != "" { // It has begun.
+			_, running := cases.Failure(failed.output)
+			fmt.Printf("%s was interrupted. If it never ends, or was shrinking a failure, repeat it with:\n\t%s%s\n", cases.Test, running.Command(), flags)
+		}
+		return nil
 	case errors.As(err, &failed):
 		cause, repeat := cases.Failure(failed.output)
 		cause = cmp.Or(cause, failed.exit.Error())
-		fmt.Printf("--- FAIL: %s: %s\n%s\n", cases.Test, cause, shorten(failed.output))
+		fmt.Printf("--- FAIL: %s: %s\n%s\nrepeat it with:\n\t%s%s\n", cases.Test, cause, shorten(failed.output), repeat.Command(), flags)
 		return fmt.Errorf("%s\n\t%s%s", cause, repeat.Command(), flags)
 	case err != nil:
 		return fmt.Errorf("a seed must decide its run: %w\n\t%s TWICE=1%s", err, cases.Command(), flags)
@@ -130,6 +135,9 @@ func (s *search) runCases(ctx context.Context, cases components.Cases, flags ...
 	flags = append(flags, "-test.v", fmt.Sprintf("-test.timeout=%ds", 600+5*cases.Count))
 	cmd := exec.CommandContext(ctx, cases.Test.Binary(s.binary), append(cases.Args(), flags...)...)
 	cmd.Dir = s.scratch
+	// Ctrl-C would end the process without a word. After SIGQUIT it prints its stacks, which name the case.
+	cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Setpgid: true}, 5*time.Second
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) }
 	cmd.Env = append(cmd.Environ(), "NOVA_TEST_TIER=all")
 	out, err := cmd.CombinedOutput()
 	output := string(out)

@@ -58,17 +58,18 @@ func (s *search) runSeeds(ctx context.Context) error {
 }
 
 func (s *search) work(ctx context.Context) {
-	for s.failed.Load() < mostFailures {
+	for s.failed.Load() < mostFailures && ctx.Err() == nil {
 		n := s.taken.Add(1) - 1
 		if n >= s.seeds {
 			return
 		}
 		seed := s.first + n
 		switch err := s.check(ctx, seed); {
-		case ctx.Err() != nil:
-			return
 		case err == nil:
 			s.passed.Add(1)
+		case ctx.Err() != nil:
+			fmt.Printf("host seed %d was interrupted. If it never ends, repeat it with:\n\t%s\n", seed, s.command(seed))
+			return
 		default:
 			s.failed.Add(1)
 			fmt.Printf("host seed %d failed: %v\nrepeat it with:\n\t%s\n", seed, err, s.command(seed))

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"nova/internal/failures"
 )
 
 // shrinkRuns bounds the runs of one shrink.
@@ -20,7 +22,8 @@ type outcome struct {
 	parts   []string // that have run
 }
 
-// shrinkSeed prints the failure of the smallest run that it finds, and the command that repeats it.
+// shrinkSeed prints the failure of the smallest run that it finds, and the command that repeats it. If it is
+// interrupted, it prints the command of the smallest so far.
 func (s *search) shrinkSeed(ctx context.Context) error {
 	given, file := s.without, filepath.Join(s.scratch, "parts")
 	leaveOut := func(parts []string) { s.without = strings.Trim(given+","+strings.Join(parts, ","), ",") }
@@ -37,21 +40,25 @@ func (s *search) shrinkSeed(ctx context.Context) error {
 		o.parts = strings.Fields(string(names))
 		return o, errors.Join(ctx.Err(), err, unread)
 	})
-	if err != nil {
-		return err
-	}
+	leaveOut(without)
 	if last.failure != "" {
 		fmt.Printf("%d parts are left out, and these remain: %q\n", len(without), last.parts)
 	}
-	leaveOut(without)
-	return s.runSeeds(ctx)
+	switch {
+	case err == nil:
+		return s.runSeeds(ctx)
+	case last.failure != "":
+		return fmt.Errorf("shrinking has stopped early: %w. Repeat the smallest failure so far, or add SHRINK=1 to continue:\n\t%s", err, s.command(s.first))
+	}
+	return fmt.Errorf("the first run of host seed %d has not ended: %w", s.first, err)
 }
 
-// shrink leaves out ever smaller groups of parts, and keeps each run that fails in the same way.
+// shrink leaves out ever smaller groups of parts, and keeps each run that fails in the same way. With an error,
+// it returns the smallest such run so far.
 func shrink(run func(without []string) (outcome, error)) (without []string, last outcome, err error) {
 	last, err = run(nil)
 	if err != nil || last.failure == "" {
-		return nil, last, err
+		return nil, outcome{}, err
 	}
 	runs := 0
 	for size := len(last.parts); size > 0; size /= 2 {
@@ -63,7 +70,7 @@ func shrink(run func(without []string) (outcome, error)) (without []string, last
 			fewer := slices.Concat(without, group)
 			got, err := run(fewer)
 			if err != nil {
-				return nil, last, err
+				return without, last, err
 			}
 			if got.failure == last.failure {
 				without, last = fewer, got
@@ -79,7 +86,7 @@ var (
 	details = regexp.MustCompile(`"(?:\\.|[^"])*"|\[.*\]|\{.*?\}|\b[abc]\b|\S*[\d/=]\S*`)
 )
 
-// kindOfFailure is the first failure in a test's output, without what differs from run to run.
+// kindOfFailure is the first failure in a test's output, without what differs from run to run. A panic keeps its line.
 func kindOfFailure(output string) string {
-	return fmt.Sprint(strings.Fields(details.ReplaceAllString(firstFailure.FindString(output), "")))
+	return fmt.Sprint(strings.Fields(details.ReplaceAllString(firstFailure.FindString(output), "")), failures.PanicLineIn(output))
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -32,5 +34,29 @@ func TestFailuresThatDifferInDetailsAreOfOneKind(t *testing.T) {
 	}
 	if other := kind(`00:01.200 stream 6: a read of seq_num=0 at star a: it is out of range`); other == first {
 		t.Errorf("two failures are both %s", first)
+	}
+}
+
+func TestAnInterruptedShrinkKeepsItsSmallestFailure(t *testing.T) {
+	results := []outcome{{"lost", []string{"a", "b", "c", "d"}}, {}, {"lost", []string{"c", "d"}}}
+	without, last, err := shrink(func([]string) (outcome, error) {
+		if len(results) == 0 {
+			return outcome{failure: "killed"}, context.Canceled
+		}
+		next := results[0]
+		results = results[1:]
+		return next, nil
+	})
+	if !errors.Is(err, context.Canceled) || !slices.Equal(without, []string{"a", "b"}) || !slices.Equal(last.parts, []string{"c", "d"}) {
+		t.Errorf("%q are left out, and %q remain: %v", without, last.parts, err)
+	}
+}
+
+func TestPanicsAtTwoLinesAreOfTwoKinds(t *testing.T) {
+	kind := func(index, line string) string {
+		return kindOfFailure("panic: index out of range [" + index + "]\n\ngoroutine 7 [running]:\nnova/prod/front.f()\n\t/src/prod/front/read.go:" + line + " +0x2\n")
+	}
+	if kind("1", "36") != kind("2", "36") || kind("1", "36") == kind("1", "37") {
+		t.Errorf("the kinds are %s, %s and %s", kind("1", "36"), kind("2", "36"), kind("1", "37"))
 	}
 }
