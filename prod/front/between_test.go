@@ -146,3 +146,19 @@ func TestAPageBetweenServersLeavesAnAppendUndecided(t *testing.T) {
 		p.expectStored(want)
 	})
 }
+
+// A forwarded request has its client's token, so neither the server nor that client may follow a redirect of it.
+func TestARedirectBetweenServersIsNotFollowed(t *testing.T) {
+	runSimulated(t, "a read", func(t *testing.T) {
+		p := newPair(t)
+		p.appendToStore("record-0")
+		p.proxy = changingAnswers(func(a *http.Response) error {
+			if a.Request.URL.Query().Has("redirected") {
+				t.Errorf("%s is requested", a.Request.URL)
+			}
+			a.StatusCode, a.Header = http.StatusTemporaryRedirect, http.Header{"Location": {"?redirected"}}
+			return nil
+		})
+		p.servers["b"].does("GET", "/streams/x/records?seq_num=0", "", 503, "has answered with status 307")
+	})
+}

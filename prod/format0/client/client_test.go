@@ -32,3 +32,22 @@ func TestOnlyAStarsResponseIsASuccess(t *testing.T) {
 		}
 	}
 }
+
+func TestATokenFollowsNoRedirectOutOfTLS(t *testing.T) {
+	plain := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("a request arrives without TLS, with %q", r.Header.Get("Authorization"))
+	}))
+	t.Cleanup(plain.Close)
+	secure := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, plain.URL+r.RequestURI, http.StatusTemporaryRedirect)
+	}))
+	t.Cleanup(secure.Close)
+	c, err := New(secure.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Token, c.http.Transport = "secret", secure.Client().Transport
+	if err := c.Delete(t.Context(), "b", "s"); err == nil || !strings.Contains(err.Error(), "redirects to "+plain.URL) {
+		t.Errorf("want an error that names the redirect's target: %v", err)
+	}
+}

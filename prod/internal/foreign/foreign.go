@@ -60,7 +60,11 @@ func remedy(answer *http.Response) string {
 			"let the proxy keep %%2F and repeated slashes", target.EscapedPath())
 	case status/100 == 3 && err == nil:
 		target.RawQuery = "" // That of a sign-in page is long, and may hold a secret.
-		return fmt.Sprintf("It redirects to %.200s, and the request was not sent there: if that is a star, use its address", target.Redacted())
+		advice := "if that is a star, use its address"
+		if answer.Request != nil && leaksToken(answer.Request, target) {
+			advice = "without TLS the token could be read on the way, so let the proxy redirect to https"
+		}
+		return fmt.Sprintf("It redirects to %.200s, and the request was not sent there: %s", target.Redacted(), advice)
 	case status == http.StatusRequestEntityTooLarge:
 		return "A proxy limits the size of requests: raise that limit (nginx: client_max_body_size)"
 	case status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout:

@@ -13,15 +13,25 @@ import (
 
 // KeepRequest is a CheckRedirect that follows a redirect only to the same request, at any host and below any prefix.
 // Another method turns a write into a GET, whose success would pass for the write's. Another path or query can name
-// another stream. Nor does it take an encryption key to another server.
+// another stream. Nor does it take an encryption key to another server, or a token out of TLS. It also stops where
+// net/http has removed the token, which it does for another host: a star would call the valid token unknown.
 func KeepRequest(next *http.Request, via []*http.Request) error {
 	const most = 10
 	first := via[0]
 	leaksKey := first.Header.Get(s2.EncryptionKeyHeader) != "" && (next.URL.Scheme != first.URL.Scheme || next.URL.Host != first.URL.Host)
-	if next.Method != first.Method || !asksTheSame(first.URL, next.URL) || leaksKey || len(via) >= most {
+	dropsToken := hasToken(first) && !hasToken(next)
+	endangersSecret := leaksKey || dropsToken || leaksToken(via[len(via)-1], next.URL)
+	if next.Method != first.Method || !asksTheSame(first.URL, next.URL) || endangersSecret || len(via) >= most {
 		return http.ErrUseLastResponse
 	}
 	return nil
+}
+
+func hasToken(r *http.Request) bool { return r.Header.Get("Authorization") != "" }
+
+// leaksToken reports whether a redirect would take a request's token from TLS to plain HTTP.
+func leaksToken(from *http.Request, to *url.URL) bool {
+	return hasToken(from) && from.URL.Scheme == "https" && to.Scheme != "https"
 }
 
 // Rewrites reports whether a response redirects to another request of the API. Unlike a redirect to a page about
