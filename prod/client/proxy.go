@@ -142,9 +142,18 @@ func namesProxy(answer *http.Response) bool {
 	return answer.Header.Get("Server") != "" || (hops != "" && hops != via.Value)
 }
 
+func declaresFullDuplex(answer *http.Response) bool {
+	return answer.Header.Get("Nova-Full-Duplex") == "true"
+}
+
+// isProxied reports whether a proxy or a star has marked an answer as one that passes a proxy.
+func isProxied(answer *http.Response) bool {
+	return answer.Header.Get("Via") != "" || declaresFullDuplex(answer)
+}
+
 // learn notes what an answer shows.
 func (r *route) learn(answer *http.Response) {
-	declared := answer.Header.Get("Nova-Full-Duplex") == "true"
+	declared := declaresFullDuplex(answer)
 	if (namesProxy(answer) && !declared) || countRedirects(answer) > 0 { // A session cannot follow a redirect.
 		r.halfDuplex.Store(true)
 	}
@@ -207,6 +216,9 @@ func (w *Writer) transmit() (err error) {
 	r := &request{method: "POST", path: w.s.path() + "/records", basin: w.s.basin, fields: []string{"Content-Type", s2.Session.ContentType()}, want: frames}
 	w.stalled, err = w.session(r)
 	w.s.c.leaveAfter(w.ctx, r, err)
+	if errors.Is(err, errNoEnd) {
+		return nil // Every batch of the session is acknowledged.
+	}
 	mutilated := s2.HasCode(err, s2.CodeBadFrame) || s2.HasCode(err, s2.CodeBadProto)
 	if w.stalled && (mutilated || w.isIdle()) && w.ctx.Err() == nil {
 		return nil // No batch is undecided, and the next request meets any lasting error again.

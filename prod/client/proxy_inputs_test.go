@@ -92,9 +92,9 @@ func TestNoProxySplicesTheLargeRecordsOfTwoWriters(t *testing.T) {
 func TestAWriterUsesSessionsWhereTheyPass(t *testing.T) {
 	for h, want := range map[habits]struct{ sessions, singles int64 }{
 		{}:                  {1, 0},
-		{namesClient: true}: {1, 0},
+		{namesClient: true}: {20, 0}, // Each is too old for the next record.
 		{namesItself: true}: {0, 20},
-		{namesClient: true, declares: true, holds: holdsHeader}: {1, 0},
+		{namesClient: true, declares: true, holds: holdsHeader}: {20, 0},
 		{secondHop: true}: {3 + 1, 20}, // It tries again after ten minutes.
 	} {
 		behind(t, h, func(t *testing.T, p *proxy, stream func() *client.Stream) {

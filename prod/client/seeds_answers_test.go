@@ -71,16 +71,20 @@ func (s *proxySeed) replaceAck() {
 	s.append()
 
 	s.streams++
-	stream := s.pipe.through.Stream(basin, fmt.Sprint("single", s.streams))
+	name := fmt.Sprint("single", s.streams)
+	stream := s.pipe.through.Stream(basin, name)
 	s.must(stream.Create(s.ctx, s2.StreamConfig{}))
 	s.proxy.nextAck.Store(s.drawAnswer())
 	_, err := stream.Append(s.ctx, client.Batch{Records: []client.Record{client.Text("x")}, Match: steptest.Pick(s.Case, "match", nil, client.At(0))})
+	if s.token == appenderToken {
+		stream = s.connect(s.proxy.transport()).Stream(basin, name)
+	}
 	tail, failure := stream.Tail(s.ctx)
 	if s.must(failure); tail.SeqNum != 1 || !errors.Is(err, client.ErrUndecided) {
 		s.Fatalf("only a star's answer may decide an append: %d records are stored, and the error is %v", tail.SeqNum, err)
 	}
 
-	s.proxy.cutsRead.Store(new(fmt.Sprint("single", s.streams)))
+	s.proxy.cutsRead.Store(&name)
 	read := 0
 	for _, err := range stream.Read(s.ctx) {
 		s.must(err)

@@ -13,6 +13,7 @@ import (
 	"nova/prod/client"
 	"nova/prod/front"
 	"nova/prod/front/memory"
+	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
 
@@ -104,14 +105,24 @@ func (s *proxySeed) restoreCopy() {
 // memoryStore is the streams of one generation of a cluster. Its own methods are about the stream s.
 type memoryStore struct {
 	*memory.Service
+	front.AccessTokens // Only TokenRights is called.
+
 	c          *steptest.Case
 	generation uint32
 }
 
 func newMemoryStore(c *steptest.Case, generation uint32) memoryStore {
-	m := memoryStore{memory.New(basin), c, generation}
+	m := memoryStore{Service: memory.New(basin), c: c, generation: generation}
 	m.Latency = 20 * time.Millisecond
 	return m
+}
+
+// appenderToken is the only token that a memoryStore has issued. It may create streams and append, but not read.
+var appenderToken = access.NewToken("appender")
+
+func (memoryStore) TokenRights(context.Context, string) (front.Rights, error) {
+	all := &s2.ResourceSet{Prefix: new("")}
+	return access.RightsOf(s2.TokenInfo{Scope: s2.Scope{Basins: all, Streams: all, Ops: []s2.Op{s2.OpAppend, s2.OpCreateStream}}}), nil
 }
 
 func (m memoryStore) Origin() (string, uint32) { return "cluster", m.generation }

@@ -40,6 +40,14 @@ type habits struct {
 	secondHop    bool // a sound proxy stands before it, and so it never sees Connection: close
 	cutsIdle     bool
 	endsPolitely bool // a response that it cuts looks complete
+
+	timeLimit time.Duration // of a whole request, however busy it is; 0: none
+}
+
+// cutsBusySessions reports whether a Writer cannot avoid the time limit: that is too low, or nothing reveals the proxy.
+func (h habits) cutsBusySessions() bool {
+	isNoticed := h.namesClient || h.declares || h.namesItself
+	return h.timeLimit > 0 && (h.timeLimit <= 25*time.Second || !isNoticed)
 }
 
 // drops reports whether the proxy's server may discard a part of a session, whatever the client asks for.
@@ -59,7 +67,8 @@ type proxy struct {
 	cutsRead    atomic.Pointer[string]    // unless nil, the next session that reads this stream ends after its header
 	cleansPaths atomic.Bool
 
-	sessions, singles atomic.Int64 // appends
+	sessions, singles atomic.Int64              // appends
+	lastSession       atomic.Pointer[time.Time] // when it began
 }
 
 func startProxy(ctx context.Context, h habits, upstream dialFunc) *proxy {
@@ -106,9 +115,10 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{ResponseWriter: w, body: r.Body, bodyLock: make(chan struct{}, 1), moved: func() {}}
 	if isSession {
 		p.sessions.Add(1)
+		p.lastSession.Store(new(time.Now()))
 		x.holds, x.drops = p.holds, !r.Close && !p.fullDuplex
 		r.Body = io.NopCloser(x)
-	} else if r.Method == http.MethodPost {
+	} else if r.Method == http.MethodPost && r.ContentLength > 0 {
 		p.singles.Add(1)
 	}
 	if x.holds == holdsRequest {
@@ -117,6 +127,9 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			panic(http.ErrAbortHandler)
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	if p.timeLimit > 0 {
+		defer time.AfterFunc(p.timeLimit, cut).Stop()
 	}
 	if p.cutsIdle {
 		idle := time.AfterFunc(idleLimit, cut)

@@ -26,11 +26,14 @@ import (
 
 // Writers, followers and a worker stand behind a proxy of drawn habits, through trims, crashes,
 // restores and the proxy's own answers. The stream holds exactly what was sent, nobody stalls, and the readers get all
-// of it. Only a writer that has had a rival may give up, and only a restored copy ends a follower.
+// of it. A writer may give up only after a lost answer, if it has had a rival or may not read. Only a restored copy ends
+// a follower.
 func TestSeedsBehindAProxy(t *testing.T) {
 	tier.Computing(t)
+	coverage := steptest.Cover(t, rivalsAtTheLimit, appenderAtTheLimit)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newProxySeed(c)
+		s.coverage = coverage
 		defer s.end()
 		c.Steps = 6
 		c.WaitingStep("append", 1, s.append)
@@ -47,7 +50,8 @@ func TestSeedsBehindAProxy(t *testing.T) {
 		c.WaitingStep("redirect to clean paths", 1, s.cleanPaths)
 		c.WaitingStep("restore", 1, s.restore)
 		c.WaitingStep("pause", 1, s.pause)
-		c.OneOf("at first", map[string]func(){"append": s.append, "compete": s.compete})
+		c.WaitingStep("send until the time limit", 1, s.sendUntilTimeLimit)
+		c.OneOf("at first", map[string]func(){"append": s.append, "compete": s.compete, "a long pipe": s.sendUntilTimeLimit})
 		c.Run(func() {})
 		s.judge()
 		if c.Below("restore a copy", 3) == 2 {
@@ -65,7 +69,10 @@ type proxySeed struct {
 	direct  *client.Stream
 	pipe    *modelWriter
 	writers []*modelWriter
-	streams int // of equal lines
+	streams int    // of equal lines
+	token   string // of the writers; "": they may do everything
+
+	coverage *steptest.Coverage
 
 	readers   sync.WaitGroup
 	followers []*follower
@@ -100,10 +107,15 @@ func (m *modelReader) take(records ...s2.SequencedRecord) {
 
 func drawHabits(c *steptest.Case) habits {
 	oneIn := func(n int, label string) bool { return c.Below(label, n) == n-1 }
+	if oneIn(4, "only a time limit") { // Other habits mostly keep sessions from reaching it.
+		declares := oneIn(3, "declares")
+		return habits{namesClient: !declares, declares: declares, fullDuplex: declares, timeLimit: steptest.Pick(c, "time limit", time.Minute, 30*time.Second)}
+	}
 	return habits{
 		holds:       steptest.Pick(c, "holds", holdsNothing, holdsNothing, holdsRequest, holdsResponse, holdsAcks, holdsHeader),
 		namesItself: oneIn(5, "names itself"), namesClient: oneIn(4, "names the client"), fullDuplex: oneIn(4, "full duplex"),
 		declares: oneIn(3, "declares"), secondHop: oneIn(2, "second hop"), cutsIdle: oneIn(3, "cuts"), endsPolitely: oneIn(2, "politely"),
+		timeLimit: steptest.Pick(c, "time limit", time.Minute, 0, 30*time.Second, 12*time.Second),
 	}
 }
 
@@ -121,7 +133,8 @@ func newProxySeed(c *steptest.Case) *proxySeed {
 	s.direct = s.connect(&http.Transport{DialContext: s.dial, DisableKeepAlives: true}).Stream(basin, "s")
 	s.must(s.direct.Create(s.ctx, s2.StreamConfig{}))
 	s.appendDirectly("to be trimmed")
-	s.pipe = s.newWriter(s.connect(s.proxy.transport()))
+	s.token = steptest.Pick(c, "token", "", appenderToken)
+	s.pipe = s.newWriter(s.connect(s.proxy.transport(), client.Token(s.token)))
 	s.addFollower()
 	if s.large == 0 { // Then another costs little.
 		s.addFollower()
@@ -145,8 +158,9 @@ func (s *proxySeed) end() {
 	s.kill(serverNames...)
 }
 
-func (s *proxySeed) connect(over http.RoundTripper) *client.Client {
-	c, err := client.New(strings.Join(serverNames, ","), client.Over(over), client.Patience(s.patience), client.OnWait(func(error, time.Duration) {}))
+func (s *proxySeed) connect(over http.RoundTripper, options ...client.Option) *client.Client {
+	options = append(options, client.Over(over), client.Patience(s.patience), client.OnWait(func(error, time.Duration) {}))
+	c, err := client.New(strings.Join(serverNames, ","), options...)
 	s.must(err)
 	return c
 }
@@ -165,7 +179,7 @@ func (s *proxySeed) work() {
 
 func (s *proxySeed) newWriter(through *client.Client) *modelWriter {
 	w := &modelWriter{Writer: through.Stream(basin, "s").Writer(s.ctx), through: through, prefix: fmt.Sprint("writer ", len(s.writers), ",")}
-	w.mayLoseAnswer = s.proxy.cutsIdle || (s.proxy.declares && s.proxy.drops())
+	w.mayLoseAnswer = s.proxy.cutsIdle || s.proxy.cutsBusySessions() || (s.proxy.declares && s.proxy.drops())
 	s.writers = append(s.writers, w)
 	return w
 }
@@ -197,7 +211,8 @@ func (s *proxySeed) flush(w *modelWriter) {
 	case <-time.After(50 * time.Second):
 		s.Fatalf("a writer must not stall: %s has %+v of %d records", w.prefix, w.Progress(), len(w.sent))
 	case err := <-flushed:
-		excused := errors.Is(err, client.ErrUndecided) && w.mayLoseAnswer && (w.hasRival || (w.hadRival && s.hasUnacknowledged(w)))
+		mayBeUndecided := errors.Is(err, client.ErrUndecided) && w.mayLoseAnswer
+		excused := mayBeUndecided && (s.token == appenderToken || w.hasRival || (w.hadRival && s.hasUnacknowledged(w)))
 		if err != nil && !excused {
 			s.judgeStored() // A changed record is the worse violation.
 			s.Fatalf("a writer must go on: %s %v", w.prefix, err)
@@ -223,7 +238,7 @@ func (s *proxySeed) appendDirectly(body string) {
 func (s *proxySeed) pause() { time.Sleep(steptest.Pick(s.Case, "for", 2*time.Second, 25*time.Second)) }
 
 func (s *proxySeed) compete() {
-	rival := s.newWriter(s.connect(s.proxy.transport()))
+	rival := s.newWriter(s.connect(s.proxy.transport(), client.Token(s.token)))
 	rival.hasRival, s.pipe.hasRival = true, true
 	for range 2 { // Turns in quick succession make both give up their conditions.
 		for _, w := range []*modelWriter{rival, s.pipe} {

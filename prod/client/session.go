@@ -17,10 +17,21 @@ import (
 // server's death, until the request has ended.
 const headerWithin, ackLateAfter = 2 * time.Second, 5 * time.Second
 
-var errNoHeader = errors.New("the session's response has not begun")
+// renewAfter is the age from which a session behind a proxy takes no more batches. A proxy may limit a whole request,
+// however busy, as Traefik does to 60 seconds, and its cut would leave the batches in flight undecided. An idle session
+// stays open: it keeps its stream from delete-on-empty, and a cut does it no harm.
+const renewAfter = 25 * time.Second
 
-// session sends batches and takes their acknowledgements, until the Writer is closed and all
-// are in, or until one fails or is late. It has stalled if its header or its first acknowledgement was late.
+// endWithin is how long a session waits for the end of its response, once its last batch is acknowledged.
+const endWithin = 2 * time.Second
+
+var (
+	errNoHeader = errors.New("the session's response has not begun")
+	errNoEnd    = errors.New("the session's response has not ended")
+)
+
+// session sends batches and takes their acknowledgements, until the Writer is closed and all are in, until one fails
+// or is late, or until it must be renewed. It has stalled if its header or its first acknowledgement was late.
 //
 // When a response begins, a proxy on Go's HTTP/1 server may drop 256 KiB of the request and pass on the rest. The
 // halves of two batches can then form a valid one. So no batch is sent before the response's header. The exception is
@@ -36,7 +47,7 @@ func (w *Writer) session(r *request) (stalled bool, err error) {
 	defer w.endUpload()
 
 	var firstIsLate atomic.Bool
-	before := w.Progress().Records
+	began, before := time.Now(), w.Progress().Records
 	running.Go(func() {
 		if w.awaitSilence(ctx, ackLateAfter) {
 			firstIsLate.Store(w.Progress().Records == before)
@@ -46,12 +57,20 @@ func (w *Writer) session(r *request) (stalled bool, err error) {
 			cancel(errSilent(ackWithin))
 		}
 	})
+	upload := func() {
+		w.upload(up)
+		for wait.Sleep(ctx, endWithin) == nil {
+			if w.isIdle() { // The server may be frozen, and awaitSilence watches only batches.
+				cancel(errNoEnd)
+			}
+		}
+	}
 	noHeader := time.AfterFunc(headerWithin, func() { cancel(errNoHeader) })
 	declared := w.s.c.route.fullDuplex.Load()
 	if declared {
 		noHeader.Stop()
 		w.sendOnlyOne()
-		running.Go(func() { w.upload(up) })
+		running.Go(upload)
 	}
 	r.upload = body
 	answer, err := w.s.c.send(ctx, r)
@@ -64,8 +83,11 @@ func (w *Writer) session(r *request) (stalled bool, err error) {
 	if err != nil {
 		return firstIsLate.Load(), err
 	}
+	if isProxied(answer) {
+		w.renewFrom(began.Add(renewAfter))
+	}
 	if !declared {
-		running.Go(func() { w.upload(up) })
+		running.Go(upload)
 	}
 	err = w.takeAcks(ctx, answer.Body)
 	if !firstIsLate.Load() && w.Progress().Records > before {
@@ -80,6 +102,13 @@ func (w *Writer) endUpload() {
 	defer w.mu.Unlock()
 	w.over = true
 	w.changed.Broadcast()
+}
+
+// renewFrom leaves the batches from a time on to the next session.
+func (w *Writer) renewFrom(t time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.renewAt = t
 }
 
 // sendOnlyOne lets nothing follow the next batch before its acknowledgement.

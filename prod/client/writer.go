@@ -23,7 +23,8 @@ const calm = time.Second
 // to one stream, let no record of one be like a record of another.
 //
 // Behind an HTTP proxy that names itself, a Writer sends one batch at a time, unless the
-// proxy adds the header Nova-Full-Duplex: true. It also does so where sessions stall.
+// proxy adds the header Nova-Full-Duplex: true. It also does so where sessions stall. Behind a proxy
+// that passes sessions, it begins a new one after 25 seconds, since the proxy may limit a request's time.
 type Writer struct {
 	s     *Stream
 	ctx   context.Context
@@ -41,6 +42,7 @@ type Writer struct {
 	heard   time.Time // when it was given the first of these, or acknowledged one
 	size    int       // metered, of queue
 	over    bool      // the session takes no more
+	renewAt time.Time // from then on, the next batch ends the session and waits for another; zero: never
 	onlyOne bool      // nothing follows the first batch, not even the end of the request, until it is acknowledged
 	known   bool      // next is known
 	next    uint64    // the sequence number that queue[0] expects
@@ -198,7 +200,7 @@ func (w *Writer) wait() bool {
 	if len(w.queue) == 0 && !w.closed {
 		w.err = context.Cause(w.ctx)
 	}
-	w.sent, w.over, w.onlyOne = 0, false, false
+	w.sent, w.over, w.onlyOne, w.renewAt = 0, false, false, time.Time{}
 	return len(w.queue) > 0
 }
 
@@ -237,6 +239,8 @@ func (w *Writer) take() *s2.AppendInput {
 			return nil
 		case w.sent > 0 && w.onlyOne:
 		case w.closed && waiting == 0:
+			return nil
+		case waiting > 0 && !w.renewAt.IsZero() && time.Now().After(w.renewAt):
 			return nil
 		case w.others && w.alone && time.Since(w.rivalAt) > calm:
 			if w.sent == 0 { // The batches on their way expect no number, and so could not be sent again.

@@ -40,15 +40,19 @@ func (f *Fleet) startHAProxy(config string) *Balancer {
 	return &Balancer{Plain: &Process{URL: "http://" + address}, URL: "http://" + address}
 }
 
-// Nginx starts nginx before up to three servers.
-func (f *Fleet) Nginx(servers []*Process) *Balancer {
+// writeCertificate writes nova.crt and nova.key for 127.0.0.1. The certificate is its own authority.
+func (f *Fleet) writeCertificate() (cert, key string) {
 	donor := httptest.NewTLSServer(nil)
 	donor.Close()
 	der, err := x509.MarshalPKCS8PrivateKey(donor.TLS.Certificates[0].PrivateKey)
 	must(f.tb, err)
-	cert := f.writeFile("nova.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}))
-	f.writeFile("nova.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	cert = f.writeFile("nova.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}))
+	return cert, f.writeFile("nova.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+}
 
+// Nginx starts nginx before up to three servers.
+func (f *Fleet) Nginx(servers []*Process) *Balancer {
+	cert, _ := f.writeCertificate()
 	plain, secure := f.freeAddress(), f.freeAddress()
 	config := f.nginxPreamble()
 	config += strings.NewReplacer("listen 443", "listen "+plain+"; listen "+secure, "/etc/nginx", f.dir).Replace(f.documented("nginx", 0, servers))
