@@ -133,6 +133,7 @@ type request struct {
 	conditional  bool      // it expects a sequence number, so a star refuses to do it twice
 	want         success
 	onHeader     func(http.Header) // is told of each answer, also of a refusal; or nil
+	only         *int64            // the index of the star that must answer; nil: the one whose turn it is
 
 	// send sets these for each attempt.
 	server  int64 // the index of the star
@@ -143,6 +144,9 @@ type request struct {
 // send sends a request to one star, once. The caller closes the answer's body.
 func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	r.server, r.resent = c.turn.Load(), false
+	if r.only != nil {
+		r.server = *r.only
+	}
 	star := c.stars[r.server]
 	upload := r.upload
 	if upload == nil {
@@ -291,7 +295,7 @@ func (c *Client) attempt(ctx context.Context, r *request) (answer *http.Response
 
 // leaveAfter sends later requests to the next star, if that may do better than the one at which r has failed.
 func (c *Client) leaveAfter(ctx context.Context, r *request, err error) {
-	if err != nil && retryable(err) && ctx.Err() == nil {
+	if err != nil && retryable(err) && ctx.Err() == nil && r.only == nil {
 		c.leave(r.server)
 	}
 }

@@ -240,8 +240,11 @@ func (r *reader) session(ctx context.Context) error {
 	switch {
 	case !compares && r.isRestored(generation):
 		return errAskAgain
+	case r.isBeyondTail(err):
+		return r.diverged()
 	case compares && err != nil:
-		return r.compareRefusal(err, generation)
+		mute.Stop()
+		return r.compareRefusal(ctx, err, generation)
 	case err != nil:
 		return err
 	case !compares:
@@ -258,7 +261,7 @@ func (r *reader) session(ctx context.Context) error {
 		case err != nil:
 			return errors.Join(context.Cause(ctx), fmt.Errorf("the session broke off: %v", err))
 		case f.Status != 0 && compares:
-			return r.compareRefusal(s2.DecodeError(f.Status, f.Body), generation)
+			return r.compareRefusal(ctx, s2.DecodeError(f.Status, f.Body), generation)
 		case f.Status != 0:
 			return s2.DecodeError(f.Status, f.Body)
 		}

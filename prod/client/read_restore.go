@@ -2,11 +2,14 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"time"
 
 	"nova/internal/human"
+	"nova/internal/wait"
 	"nova/prod/s2"
 )
 
@@ -56,6 +59,13 @@ func (r *reader) isRestored(generation string) bool {
 	return r.last != nil && r.generation != "" && generation != "" && generation != r.generation
 }
 
+// isBeyondTail reports whether a refusal shows that the stream now ends before the last record. A session that does not
+// compare can meet that too.
+func (r *reader) isBeyondTail(err error) bool {
+	out, ok := errors.AsType[*s2.OutOfRange](err)
+	return ok && r.last != nil && out.Tail.SeqNum <= r.last.SeqNum
+}
+
 // compare checks the first batch of a session that begins with the last record, and takes that record off it.
 func (r *reader) compare(b *s2.ReadBatch, generation string) error {
 	exists := len(b.Records) > 0 && b.Records[0].SeqNum == r.last.SeqNum
@@ -73,7 +83,7 @@ func (r *reader) compare(b *s2.ReadBatch, generation string) error {
 }
 
 // compareRefusal is compare for such a session that fails before its first batch.
-func (r *reader) compareRefusal(err error, generation string) error {
+func (r *reader) compareRefusal(ctx context.Context, err error, generation string) error {
 	switch {
 	case errors.As(err, new(*s2.OutOfRange)):
 		return r.diverged()
@@ -81,8 +91,39 @@ func (r *reader) compareRefusal(err error, generation string) error {
 		r.warnIfRestored(generation)
 		r.generation, r.goesStraightOn = cmp.Or(generation, r.generation), true
 		return errAskAgain
+	case mayBeOneRecord(err):
+		return r.passLast(ctx, err)
 	}
 	return err
+}
+
+// pollTailEvery is how often a follower asks for new records while it cannot read its last one.
+const pollTailEvery = time.Second
+
+// passLast decides how to go on after a failure that may be the last record's alone. After a change of generation the
+// star refuses its reads, so that the read keeps waiting for the comparison.
+func (r *reader) passLast(ctx context.Context, failure error) error {
+	next := batchReader{s: r.s, conditions: []string{"If-Match", cmp.Or(r.id, "*")}, star: &r.sent.server}
+	if r.generation != "" {
+		next.conditions = append(next.conditions, s2.GenerationHeader, r.generation)
+	}
+	isAlone, tail := next.onlyLastFails(ctx, r.last.SeqNum+1)
+	switch {
+	case isAlone:
+		if r.s.c.warn != nil {
+			r.s.c.warn(fmt.Sprintf("record %d of %s cannot be read again, so the read's position cannot be checked: after the restore of an older copy, "+
+				"it may skip records. The cause: %v", r.last.SeqNum, human.Quote(r.s.basin+"/"+r.s.name), failure))
+		}
+		r.goesStraightOn = true
+		return errAskAgain
+	case tail == nil || *tail != s2.Position{SeqNum: r.last.SeqNum + 1, Timestamp: r.last.Timestamp}:
+		return failure
+	case !r.follows():
+		return errEnough
+	}
+	r.heard++                                                        // The follower lacks nothing, so this wait uses up no patience.
+	_ = wait.Sleep(ctx, min(pollTailEvery, time.Until(r.waitUntil))) // The next session meets the same end of its context.
+	return errAskAgain
 }
 
 // isUnreadable reports whether a read has stopped at a record that is lost, or has another key. Later ones may be fine.

@@ -29,11 +29,13 @@ type modelRun struct {
 	patience time.Duration
 
 	passed        progress
-	listed        map[string]uint64 // the last tails, by id
-	retries       map[string]retry  // by id and generation
-	room, handled int               // records: at most between two flushes, and since the last
-	handledAt     time.Time         // the first of those
-	progressed    time.Time         // the run began, or a failed stream was read
+	listed        map[string]uint64   // the last tails, by id
+	retries       map[string]retry    // by id and generation
+	followUps     map[string]followUp // by id
+	room, handled int                 // records: at most between two flushes, and since the last
+	handledAt     time.Time           // the first of those
+	deletionAt    time.Time           // the last was reported
+	progressed    time.Time           // the run began, or a failed stream was read
 
 	hasListed, metOutage, metFailure, hasFailed bool
 	err                                         error
@@ -43,6 +45,7 @@ type modelRun struct {
 type retry struct {
 	failures int
 	at       time.Time
+	excuses  time.Time // a delay until then. A failure of a record that the worker does not need excuses none
 }
 
 var errOfProgram = errors.New("the worker's program has failed")
@@ -60,6 +63,7 @@ func (s *modelSeed) restart(follows bool, prefix string) {
 	running.Go(func() {
 		for pause := time.Duration(0); wait.Sleep(ctx, pause) == nil; pause = 7 * time.Second {
 			r := &modelRun{modelSeed: s, patience: patience, room: room, listed: map[string]uint64{}, retries: map[string]retry{}}
+			r.followUps = map[string]followUp{}
 			r.Worker = client.Worker{
 				Basin: basin, Prefix: prefix, Positions: "/nova-positions", Follow: follows,
 				Handle: r.handle, Flush: r.flush, Report: r.report, Room: func() int { return r.room - r.handled },
@@ -105,7 +109,8 @@ func (r *modelRun) work(ctx context.Context) {
 // noteRead models the pauses after failures, which double up to 20 seconds for an outage, and else to ten minutes.
 func (r *modelRun) noteRead(key string, err error) {
 	last, longest := r.retries[key], 10*time.Minute
-	if time.Now().Before(last.at) && !r.ended[r.generation] { // In a repeated generation, the failures may be of another history.
+	// A pause counts from a read's first request, and its second may have failed.
+	if time.Now().Add(r.latency).Before(last.at) && !r.ended[r.generation] { // In a repeated generation, the failures may be of another history.
 		r.Errorf("a failing stream must be asked ever less often: after %d failures it is %v early", last.failures, time.Until(last.at))
 	}
 	switch {
@@ -113,7 +118,7 @@ func (r *modelRun) noteRead(key string, err error) {
 		r.coverage.Event(r.Case, "a failed stream is read again", last.failures > 0)
 		if last.failures > 0 {
 			r.progressed = time.Now()
-			r.retries[key] = retry{at: time.Now()}
+			r.retries[key] = retry{excuses: time.Now()}
 		}
 		return
 	case s2.HasCode(err, hanging):
@@ -121,10 +126,14 @@ func (r *modelRun) noteRead(key string, err error) {
 		if last.failures == 0 { // The worker cannot know it yet.
 			r.hold(25 * time.Second)
 		}
-	case s2.HasCode(err, s2.CodeUnavailable):
+	case isStarsFailure(err):
 		longest = 20 * time.Second
 	}
-	r.retries[key], r.metFailure = retry{last.failures + 1, time.Now().Add(min(2*time.Second<<min(last.failures, 10), longest))}, true
+	next := retry{failures: last.failures + 1, at: time.Now().Add(min(2*time.Second<<min(last.failures, 10), longest)), excuses: last.excuses}
+	if !errors.As(err, new(harmless)) {
+		next.excuses = next.at
+	}
+	r.retries[key], r.metFailure = next, true
 }
 
 // excuseUnnoticeableRestore forgets what the worker has passed if a restore has repeated a generation, and has left
@@ -173,7 +182,7 @@ func (r *modelRun) handle(stream s2.StreamTail, records []s2.SequencedRecord) er
 	for _, record := range records {
 		r.pass(stream.ID, record.SeqNum, []uint64{record.Timestamp})
 	}
-	r.handled += len(records)
+	r.handled, r.deliveredAfter[stream.ID] = r.handled+len(records), r.restores
 	passed := r.passed[stream.ID]
 	isOfOneVersion := r.someVersion(stream.ID, func(v *version) bool { return v.Name == stream.Name && v.beginsWith(passed) })
 	if !isOfOneVersion || r.handled > r.room || uint64(len(passed)) > *stream.MinTail {
@@ -228,6 +237,10 @@ func (r *modelRun) report(n client.Notice) {
 		isTrue, isMissed = some(func(v *version) bool { return isLost(v, n.From) }), true
 		r.pass(n.ID, n.From, make([]uint64, n.To-n.From))
 	case client.Unchecked:
+		if n.Err != nil {
+			isTrue = r.judgeUnreadable(n)
+			break
+		}
 		isTrue = r.restores > 0 && some(func(v *version) bool {
 			wasRead := some(func(read *version) bool { return read.CreatedAt.Equal(v.CreatedAt) && read.beginsWith(r.passed[n.ID]) })
 			return wasRead && (n.To <= v.first || isLost(v, n.To-1))
@@ -243,6 +256,7 @@ func (r *modelRun) report(n client.Notice) {
 		isMissed = n.Restored || n.From < n.To
 		r.pass(n.ID, n.From, nil)
 		delete(r.passed, n.ID)
+		r.deletionAt = time.Now()
 		// A restore may bring the stream back. The worker then knows nothing of its failures.
 		maps.DeleteFunc(r.retries, func(key string, _ retry) bool { return strings.HasPrefix(key, n.ID+" ") })
 	case client.Unlisted:
@@ -264,7 +278,7 @@ func (s *modelSeed) checkDelivered() {
 		since := v.changed
 		for key, retry := range r.retries {
 			if key == fmt.Sprint(v.ID, " ", s.generation) {
-				since = latest(since, retry.at)
+				since = latest(since, retry.excuses)
 			}
 			if strings.HasPrefix(key, v.ID+" ") && retry.failures > 0 { // It takes turns with those that hang.
 				since = latest(since, s.hangEnds)
@@ -276,12 +290,14 @@ func (s *modelSeed) checkDelivered() {
 	for _, name := range slices.Sorted(maps.Keys(s.live)) {
 		v := s.live[name]
 		exists[v.ID] = true
-		if saved := s.saved[v.ID]; v.trouble == "" && isDue(v) && (uint64(len(saved)) < v.listed || !v.beginsWith(saved)) {
+		works := v.trouble == "" && (v.damage.isHarmless || !v.isDamaged(v.damage.seqNum))
+		if saved := s.saved[v.ID]; works && isDue(v) && (uint64(len(saved)) < v.listed || !v.beginsWith(saved)) {
 			s.Errorf("a stream that works must be delivered within seconds: %s has %v of %v", name, saved, v.timestamps[:v.listed])
 		}
 	}
 	for id := range s.saved {
-		if !exists[id] && !s.unlisted[id] && !s.someVersion(id, func(v *version) bool { return !isDue(v) }) {
+		awaitsSave := r.passed[id] == nil && time.Since(r.deletionAt) < 2*time.Second
+		if !exists[id] && !awaitsSave && !s.unlisted[id] && !s.someVersion(id, func(v *version) bool { return !isDue(v) }) {
 			s.Error("a stream that is gone must be reported within seconds")
 		}
 	}

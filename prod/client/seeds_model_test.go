@@ -24,13 +24,14 @@ import (
 )
 
 // A worker reads many streams from a model of its servers, which is cheap and has faults that a cluster seldom shows:
-// lost records, tails that fall, and streams that hang or are refused. Each record is delivered in order, or is in a
-// true notice. That happens within seconds, whatever other streams do, and a failing stream is asked ever less often.
+// lost or missing records, tails that fall, and streams that hang or are refused. Each record is delivered in order, or
+// is in a true notice. That happens within seconds, whatever other streams do, and a failing stream is asked ever less often.
 func TestSeedsOfDeliveries(t *testing.T) {
-	coverage := steptest.Cover(t, "a run without Follow fails", "a failed stream is read again")
+	coverage := steptest.Cover(t, "a run without Follow fails", "a failed stream is read again", workerPassesDamage, workerWaitsAtDamage)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &modelSeed{Case: c, coverage: coverage, disk: memfs.New(1 << 20), live: map[string]*version{}, generation: 1, saved: progress{}}
 		s.unlisted, s.ended, s.listedIn = map[string]bool{}, map[uint32]bool{}, map[idInGeneration]bool{}
+		s.deliveredAfter = map[string]int{}
 		c.Steps, s.latency = 36, steptest.Pick(c, "latency", time.Millisecond, 90*time.Millisecond)
 		s.names = []string{"s/a", "s/b", "t/a", "s/c", "t/b"}[:steptest.Pick(c, "streams", 3, 1, 5)]
 		s.servers = steptest.Pick(c, "servers", "new", "old,new", "down,new")
@@ -40,6 +41,7 @@ func TestSeedsOfDeliveries(t *testing.T) {
 		c.WaitingStep("restart", 1, func() { s.restart(c.Below("follows", 3) < 2, steptest.Pick(c, "prefix", "", "", "s/")) })
 		if c.Below("faults", 3) > 0 {
 			c.Step("spoil streams", 1, s.spoilStreams)
+			c.Step("damage a delivered record", 2, s.damageDelivered)
 			c.Step("outage", 1, func() {
 				s.outageEnds = time.Now().Add(steptest.Pick(c, "for", 3*time.Second, 30*time.Second, 70*time.Second))
 			})
@@ -88,6 +90,8 @@ type modelSeed struct {
 	initial  map[string]uint64 // the tails of the first list, by id
 	unlisted map[string]bool
 	failing  string // the function of the worker that fails next
+
+	deliveredAfter map[string]int // by id: so many restores preceded the last delivery
 }
 
 type idInGeneration struct {
@@ -103,6 +107,7 @@ type version struct {
 	lost          *s2.LostRange
 	deleted       bool
 	trouble       s2.Code // of reads
+	damage        damage
 	changed       time.Time
 }
 
@@ -181,6 +186,7 @@ func (s *modelSeed) restore(withCopies bool) {
 	fall := steptest.Pick[uint64](s.Case, "the tails fall by", 0, 0, 2)
 	for _, v := range s.live {
 		v.listed -= min(v.listed, fall)
+		v.damage.isHarmless, v.damage.mustCompare = false, !s.ended[s.generation]
 	}
 	s.hold(5 * time.Second) // The reads of the last list fail.
 	for range s.Below("appends", 3) {
@@ -214,6 +220,9 @@ func (s *modelSeed) end() {
 	s.Locked(func() {
 		for _, v := range s.live {
 			v.trouble, v.listed, v.changed = "", uint64(len(v.timestamps)), time.Now()
+			if !v.damage.isHarmless {
+				v.damage = damage{}
+			}
 		}
 		s.outageEnds, s.failing = time.Now(), ""
 	})
@@ -301,6 +310,13 @@ func (r *modelRun) list(request *http.Request) ([]byte, error) {
 		if v.listed > 0 {
 			v.MinTail, v.LastTimestamp = &v.listed, v.timestamps[v.listed-1]
 		}
+		if v.listed == v.damage.seqNum+1 { // The list has that record's timestamp.
+			r.live[name].damage.mustCompare = false
+		}
+		if v.listed == uint64(len(r.passed[v.ID])) && v.beginsWith(r.passed[v.ID]) { // The list confirms the position, so no read is repeated.
+			key := fmt.Sprint(v.ID, " ", r.generation)
+			r.retries[key] = retry{excuses: r.retries[key].excuses}
+		}
 		r.listedIn[idInGeneration{v.ID, r.generation}] = true
 		page.Streams, r.listed[v.ID] = append(page.Streams, v.StreamTail), v.listed
 	}
@@ -323,11 +339,15 @@ func (r *modelRun) read(request *http.Request) ([]byte, error) {
 		err = s2.Errorf(v.trouble, "trouble")
 	case ask.Start >= uint64(max(len(v.timestamps), len(r.passed[id]))): // The list is from before a restore.
 		err = &s2.OutOfRange{Tail: s2.Position{SeqNum: uint64(len(v.timestamps))}}
+	case v.isDamaged(max(ask.Start, v.first)):
+		err = v.damage.refusal()
+		r.coverage.Event(r.Case, workerWaitsAtDamage, v.damage.mustCompare && ask.Start+1 == uint64(len(r.passed[id])))
+	case r.isFollowUp(id):
 	case ask.Start < uint64(len(r.passed[id])) && *ask.Count > 1 && v.needsSecondRead(r.passed[id]): // That one counts.
 		r.excuseUnnoticeableRestore(v, ask.Start)
 		return v.read(ask)
 	}
-	if r.noteRead(id+" "+generation, err); err != nil {
+	if r.noteAnswer(id, generation, request.URL.Host, err); err != nil {
 		return nil, err
 	}
 	r.excuseUnnoticeableRestore(v, ask.Start)
@@ -340,7 +360,7 @@ func (v *version) needsSecondRead(passed []uint64) bool {
 	isLost := func(n uint64) bool { return v.lost != nil && v.lost.First <= n && n <= v.lost.Last }
 	isSame := v.first <= last && last < tail && v.timestamps[last] == passed[last]
 	isTrimmed := last < tail && tail <= v.first
-	return isTrimmed || isLost(max(last, v.first)) || (isSame && (isLost(last+1) || last+1 == tail))
+	return isTrimmed || isLost(max(last, v.first)) || (isSame && (isLost(last+1) || v.isDamaged(last+1) || last+1 == tail))
 }
 
 func (v *version) read(ask s2.Read) ([]byte, error) {
@@ -351,7 +371,7 @@ func (v *version) read(ask s2.Read) ([]byte, error) {
 	for n := max(ask.Start, v.first); n < tail.SeqNum && uint64(len(batch.Records)) < *ask.Count; n++ {
 		if isLost := v.lost != nil && v.lost.First <= n && n <= v.lost.Last; isLost && batch.Records == nil {
 			return nil, &s2.Error{Status: http.StatusGone, Code: s2.CodeLost, Lost: v.lost}
-		} else if isLost {
+		} else if isLost || v.isDamaged(n) {
 			break
 		}
 		batch.Records = append(batch.Records, s2.SequencedRecord{Position: s2.Position{SeqNum: n, Timestamp: v.timestamps[n]}})

@@ -4,17 +4,20 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"time"
 
 	"nova/internal/testkit/steptest"
 	"nova/internal/wait"
 	"nova/prod/client"
+	"nova/prod/internal/via"
 	"nova/prod/s2"
 )
 
@@ -23,7 +26,9 @@ import (
 type oneStream struct {
 	*steptest.Case
 	latency time.Duration
-	via     string // the name of a proxy, behind which a Writer opens no session
+	via     string // a proxy's name, behind which a Writer opens no session, or the star's mark, behind which it renews them
+
+	hangsAtEnd bool // the response to an append session never ends
 
 	records    []s2.SequencedRecord
 	first      uint64
@@ -41,6 +46,9 @@ type oneStream struct {
 
 	readRefusal s2.Code // answers all reads until readableAt
 	readableAt  time.Time
+
+	damage     damage
+	batchReads []batchRead // the reads outside sessions
 }
 
 type fate string
@@ -55,7 +63,8 @@ const (
 
 func newOneStream(c *steptest.Case) *oneStream {
 	return &oneStream{
-		Case: c, latency: steptest.Pick(c, "latency", time.Millisecond, 70*time.Millisecond), via: steptest.Pick(c, "via", "", "proxy"),
+		Case: c, latency: steptest.Pick(c, "latency", time.Millisecond, 70*time.Millisecond), via: steptest.Pick(c, "via", "", "proxy", via.Value),
+		hangsAtEnd: c.Below("hangs at the end", 4) == 3,
 		generation: 1, changed: make(chan struct{}), met: map[fate]int{}, onBatch: func(*s2.ReadBatch) {},
 	}
 }
@@ -148,6 +157,8 @@ func (s *oneStream) RoundTrip(r *http.Request) (*http.Response, error) {
 			return s.append(batch)
 		case time.Now().Before(s.readableAt):
 			return nil, s2.Errorf(s.readRefusal, "no reads")
+		case !slices.Contains([]string{"", fmt.Sprint(s.generation)}, r.Header.Get(s2.GenerationHeader)):
+			return nil, s2.Errorf(s2.CodeBadHeader, "another generation")
 		}
 		ask, err := s2.ParseRead(r.URL.Query())
 		if err == nil {
@@ -158,8 +169,14 @@ func (s *oneStream) RoundTrip(r *http.Request) (*http.Response, error) {
 			media, session = s2.Session, func(to io.Writer) error { return s.sendBatches(r.Context(), &ask, restores, to) }
 			return nil, err
 		}
+		if err := s.refuseDamaged(&ask); err != nil {
+			return nil, err
+		}
 		return s.nextBatch(&ask).Encode(s2.Encoding{Media: media}), nil
 	})
+	if r.Method == http.MethodGet && !isSession {
+		s.Locked(func() { s.batchReads = append(s.batchReads, batchRead{r.FormValue("seq_num"), s.generation, err}) })
+	}
 	if r.Context().Err() != nil && r.Method == http.MethodGet {
 		return nil, r.Context().Err()
 	} else if err != nil {
@@ -201,7 +218,10 @@ func (s *oneStream) append(batch []byte) ([]byte, error) {
 func (s *oneStream) takeBatches(r *http.Request, to io.Writer) error {
 	for {
 		f, err := s2.ReadFrame(r.Body, nil)
-		if err != nil {
+		if err != nil && s.hangsAtEnd {
+			<-r.Context().Done()
+			return r.Context().Err()
+		} else if err != nil {
 			return err
 		}
 		ack, err := s.attempt(r.Context(), func() ([]byte, error) { return s.append(f.Body) })
@@ -223,6 +243,9 @@ func writeFrame(to io.Writer, message []byte) error {
 func (s *oneStream) nextBatch(ask *s2.Read) *s2.ReadBatch {
 	b := &s2.ReadBatch{}
 	for ask.Start = max(ask.Start, s.first); ask.Start < s.tail().SeqNum && *ask.Count > 0 && len(b.Records) < 2; ask.Start++ {
+		if s.damage.affects(ask.Start) {
+			break
+		}
 		b.Records = append(b.Records, s.records[ask.Start])
 		*ask.Count--
 	}
@@ -240,6 +263,9 @@ func (s *oneStream) sendBatches(ctx context.Context, ask *s2.Read, restores int,
 			if s.restores != restores {
 				return nil, io.ErrUnexpectedEOF
 			}
+			if err := s.refuseDamaged(ask); err != nil {
+				return nil, err
+			}
 			b, changed = s.nextBatch(ask), s.changed
 			return b.Encode(s2.Encoding{Media: s2.Protobuf}), nil
 		})
@@ -248,6 +274,8 @@ func (s *oneStream) sendBatches(ctx context.Context, ask *s2.Read, restores int,
 			err = writeFrame(to, message)
 		}
 		switch {
+		case errors.Is(err, errMissing):
+			return errorOf(to.Write(s2.EncodeEnd(err)))
 		case err != nil, b.Tail != nil && *ask.Wait == 0:
 			return err
 		case b.Tail == nil:

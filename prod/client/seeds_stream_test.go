@@ -18,11 +18,13 @@ import (
 )
 
 // A reader follows a stream through restores, trims and failures. What it delivers is one history without gaps. It
-// ends with ErrDiverged exactly if a restore has removed the last record that it has passed.
+// ends with ErrDiverged exactly if a restore has removed the last record that it has passed. If that record cannot be
+// read, it warns and goes on, but only within a generation.
 func TestSeedsOfAReaderAcrossRestores(t *testing.T) {
+	coverage := steptest.Cover(t, readerPassesDamage)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &restoredReader{oneStream: newOneStream(c), equalBodies: c.Below("equal bodies", 2) == 0}
-		s.onBatch = s.noteBatch
+		s.onBatch, s.coverage = s.noteBatch, coverage
 		s.produce(3)
 		// A tail tells records apart only by their timestamps.
 		s.fromTail = s.equalBodies && c.Below("from the tail", 2) == 0
@@ -34,10 +36,16 @@ func TestSeedsOfAReaderAcrossRestores(t *testing.T) {
 		c.Step("restore", 2, s.restore)
 		c.Step("append", 2, func() { s.produce(steptest.Pick(c, "records", 1, 5)) })
 		c.Step("faults", 1, s.drawFates)
+		c.Step("damage the last record", 1, s.damagePassed)
 		c.Step("trim", 1, func() {
 			s.first = max(s.first, uint64(len(s.records)-1-c.Below("further records left", len(s.records))))
 		})
 		c.Run(func() {})
+		c.Locked(func() {
+			if !s.damage.isHarmless {
+				s.damage = damage{}
+			}
+		})
 		time.Sleep(3 * time.Minute)
 		synctest.Wait()
 		c.Locked(func() {
@@ -50,6 +58,7 @@ func TestSeedsOfAReaderAcrossRestores(t *testing.T) {
 
 type restoredReader struct {
 	*oneStream
+	coverage    *steptest.Coverage
 	equalBodies bool // else the timestamps are equal
 	fromTail    bool
 	produced    uint64
@@ -82,6 +91,7 @@ func (s *restoredReader) restore() {
 	s.records = s.records[:max(1, len(s.records)-steptest.Pick(s.Case, "records lost", 0, 1, 4))]
 	s.first, s.restores = min(s.first, s.tail().SeqNum-1), s.restores+1
 	s.generation = max(1, s.generation+steptest.Pick(s.Case, "further generations", 0, 1, -1))
+	s.damage.isHarmless = false
 	s.wake()
 	s.produce(steptest.Pick(s.Case, "records", 5, 0, 1))
 	s.drawFates()
@@ -111,8 +121,8 @@ func (s *restoredReader) follow(ctx context.Context) {
 func (s *restoredReader) judgeWarning(text string) {
 	s.Locked(func() {
 		s.warned = true
-		if s.passed == nil || s.passed.SeqNum >= s.first {
-			s.Errorf("a reader must check a record that is not trimmed: %s", text)
+		if s.passed == nil || (s.passed.SeqNum >= s.first && !s.onlyPassedFails()) {
+			s.Errorf("a reader must check a record that is not trimmed, unless only later ones can be read: %s", text)
 		}
 	})
 }
@@ -124,7 +134,7 @@ func (s *restoredReader) judge(r *s2.SequencedRecord, err error) {
 	}
 	switch {
 	case errors.Is(err, client.ErrDiverged) && s.hasDiverged():
-		r = nil
+		r, s.damage = nil, damage{} // The next read needs all records.
 	case err != nil:
 		s.Errorf("only the loss of its last record may end a read: %v", err)
 	case s.hasDiverged() && !s.warned && !s.cannotTell:
@@ -241,7 +251,7 @@ func (s *rivalledWriter) judgeProgress() {
 
 // judgeSessions allows one single append for each stall. Only three stalls suggest a proxy that passes no sessions.
 func (s *rivalledWriter) judgeSessions() {
-	if stalls := s.met[isSilent]; s.via == "" && stalls < 3 && s.singles > stalls {
+	if stalls := s.met[isSilent]; s.via != "proxy" && stalls < 3 && s.singles > stalls {
 		s.Errorf("a Writer must return to sessions: it has sent %d single appends after %d stalls", s.singles, stalls)
 	}
 }

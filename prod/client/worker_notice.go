@@ -11,7 +11,7 @@ type Notice struct {
 	Kind       NoticeKind
 	Stream, ID string // empty for ListFailed and NoStreams
 	From, To   uint64 // the records from From up to, but not including, To
-	Err        error  // of ReadFailed and ListFailed
+	Err        error  // of ReadFailed and ListFailed, and of Unchecked if the record cannot be read
 	// Restored says of a Deleted stream that it has vanished across a restore or a takeover: a restored copy may lack it.
 	Restored bool
 	// Missed says that the worker's results lack records, or that a restore may have lost some. It is false for
@@ -38,7 +38,7 @@ const (
 	// copy. It is delivered again from its start.
 	Diverged
 	// Unchecked says that a stream may have diverged, and that the last delivered record is too old to be
-	// compared. The worker goes on from its position.
+	// compared, or cannot be read although later ones can. The worker goes on from its position.
 	Unchecked
 	// ReadFailed says that a stream cannot be read. The worker tries again.
 	ReadFailed
@@ -69,6 +69,10 @@ func (n Notice) String() string {
 	case Diverged:
 		return fmt.Sprintf("%s no longer has %s as they were delivered, as after the restore of a copy: it is read again from its start", name, records)
 	case Unchecked:
+		if n.Err != nil {
+			return fmt.Sprintf("%s: record %d was delivered, but cannot be read again to check the position: if a copy was restored, records up to there may be skipped. The cause: %s",
+				name, n.To-1, human.Escape(n.Err.Error()))
+		}
 		return fmt.Sprintf("%s: record %d is gone, and cannot be compared after the restore: if a copy was restored, records up to there may be skipped", name, n.To-1)
 	case ReadFailed:
 		return fmt.Sprintf("%s cannot be read, and is tried again later: %s", name, human.Escape(fmt.Sprint(n.Err)))

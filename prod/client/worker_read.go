@@ -31,14 +31,16 @@ type backlog struct {
 func (b *backlog) isChecked(p positions.Position) bool { return p.Generation == b.origin.Generation }
 
 type readResult struct {
-	of       *backlog
-	batch    s2.ReadBatch
-	err      error
-	diverged bool // the stream no longer has the last delivered record
+	of        *backlog
+	batch     s2.ReadBatch
+	err       error
+	star      int64 // the index of the one that was asked
+	diverged  bool  // the stream no longer has the last delivered record
+	unchecked error // why that record could not be compared, although later ones can be read
 }
 
 // readBacklog reads one batch from a position, or nothing new if the position must be checked. It begins with the last
-// delivered record, to compare it. Within a generation, one that is gone or was skipped is passed over.
+// delivered record, to compare it. Within a generation, one that is gone, was skipped or fails alone is passed over.
 func (c *Client) readBacklog(ctx context.Context, basin string, b *backlog, p positions.Position) readResult {
 	if !b.isChecked(p) {
 		return c.readFromLast(ctx, basin, b, p, 0)
@@ -49,6 +51,9 @@ func (c *Client) readBacklog(ctx context.Context, basin string, b *backlog, p po
 		return c.readBatch(ctx, basin, b, p.Next, count)
 	}
 	result := c.readFromLast(ctx, basin, b, p, count)
+	if mayBeOneRecord(result.err) {
+		return c.readPastLast(ctx, basin, result, p.Next, count)
+	}
 	if records := result.batch.Records; len(records) > 0 && records[0].SeqNum < p.Next {
 		result.batch.Records = records[1:]
 	}
@@ -68,24 +73,29 @@ func (c *Client) readFromLast(ctx context.Context, basin string, b *backlog, p p
 	return result
 }
 
-// readBatch makes a single attempt, which only the listed stream, cluster and generation answer.
+// readPastLast follows a read that may have failed at the last delivered record. It reads the new records if only that
+// one fails, and otherwise returns the failure.
+func (c *Client) readPastLast(ctx context.Context, basin string, failed readResult, next, count uint64) readResult {
+	reader := c.readerOf(basin, failed.of)
+	reader.star = &failed.star
+	if isAlone, _ := reader.onlyLastFails(ctx, next); !isAlone {
+		return failed
+	}
+	batch, star, err := reader.read(ctx, next, count)
+	return readResult{of: failed.of, batch: batch, err: err, star: star, unchecked: failed.err}
+}
+
 func (c *Client) readBatch(ctx context.Context, basin string, b *backlog, from, count uint64) readResult {
-	ask := s2.Read{From: s2.FromSeqNum, Start: from, Count: &count}
-	_, body, err := c.attempt(ctx, &request{
-		method: "GET", path: c.Stream(basin, b.Name).path() + "/records", query: ask.Query(), basin: basin, want: success{media: s2.Protobuf},
-		fields: []string{
-			"Accept", s2.Protobuf.ContentType(),
-			"If-Match", b.ID, ClusterHeader, b.origin.Cluster, s2.GenerationHeader, fmt.Sprint(b.origin.Generation),
-		},
-	})
-	if err != nil {
-		return readResult{of: b, err: err}
+	batch, star, err := c.readerOf(basin, b).read(ctx, from, count)
+	return readResult{of: b, batch: batch, err: err, star: star}
+}
+
+// readerOf returns a reader that only the listed stream, cluster and generation answer.
+func (c *Client) readerOf(basin string, b *backlog) batchReader {
+	return batchReader{
+		s:          c.Stream(basin, b.Name),
+		conditions: []string{"If-Match", b.ID, ClusterHeader, b.origin.Cluster, s2.GenerationHeader, fmt.Sprint(b.origin.Generation)},
 	}
-	batch, err := s2.DecodeReadBatch(body)
-	if err == nil && len(batch.Records) == 0 && batch.Tail == nil {
-		err = errors.New("the answer to a read has neither a record nor the tail")
-	}
-	return readResult{of: b, batch: batch, err: err}
 }
 
 // take moves a position by the result of a read, and queues the stream again if it is still behind.
@@ -95,6 +105,9 @@ func (r *work) take(ctx context.Context, result readResult) error {
 	b.queued = false
 	refusal, _ := errors.AsType[*s2.Error](result.err)
 	isLost := refusal != nil && refusal.Lost != nil
+	if result.unchecked != nil && (result.err == nil || isLost) {
+		r.Report(Notice{Kind: Unchecked, Stream: p.Stream, ID: p.ID, To: p.Next, Err: result.unchecked})
+	}
 	switch {
 	case s2.HasCode(result.err, s2.CodeStreamNotFound):
 		r.forget(p, false)
