@@ -33,8 +33,8 @@ func neverRestored(c *sim.Count) (out []string) {
 	r := &c.Restores
 	names := [...]string{"restore", "restore beside old processes", "trial restore", "accepted snapshot", "refused snapshot",
 		"quick restore beside old processes", "acknowledgement during a quick restore", "quick restore that waits in full",
-		"restore with one bucket", "restore to a time after a clock was ahead"}
-	for i, n := range [...]int64{r.Restored, r.WithOldProcesses, r.Trials, r.Accepted, r.Refused, r.Outrun, r.LateAcks, r.Slow, r.OneBucket, r.ClockAhead} {
+		"restore with one bucket", "restore to a time after a clock was ahead", "overlap of chains"}
+	for i, n := range [...]int64{r.Restored, r.WithOldProcesses, r.Trials, r.Accepted, r.Refused, r.Outrun, r.LateAcks, r.Slow, r.OneBucket, r.ClockAhead, r.Overlaps} {
 		if n == 0 {
 			out = append(out, names[i])
 		}

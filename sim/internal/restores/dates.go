@@ -139,14 +139,18 @@ func (c *Cluster) tryClockAhead(w *world.World, p *past, order *restore.Order, f
 		live, _ := checks.StreamState(&w.Meta, a.Stream)
 		return live && a.First >= writerOf(&w.Meta, a.Stream).End
 	}
+	isRedated := func(l restore.SlotLoss) bool { // The backup may have absorbed the first of them.
+		key := keys.Slot(l.Star, l.Epoch, l.Slot)
+		return key >= first.Key && key < end
+	}
 	switch i := slices.IndexFunc(p.acked, isLacking); {
 	case v != core.Done:
 		c.BreakLaw(law.Acked, "%s fails while %s: %s", when, report.Phase, report.Why)
 	case i < 0:
-	case slices.ContainsFunc(report.OfSlots, func(l restore.SlotLoss) bool { return l.Star == star && l.Epoch == epoch && l.Slot == number }):
+	case slices.ContainsFunc(report.OfSlots, isRedated):
 		c.Count.Restores.ClockAhead++
 	default:
-		c.BreakLaw(law.Acked, "%s lacks record %d of stream %d, and does not report that slot", when, p.acked[i].First, p.acked[i].Stream)
+		c.BreakLaw(law.Acked, "%s lacks record %d of stream %d, and reports none of those slots", when, p.acked[i].First, p.acked[i].Stream)
 	}
 }
 

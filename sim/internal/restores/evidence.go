@@ -77,21 +77,16 @@ func (e *evidence) refStore() core.Store {
 	return ""
 }
 
-// droppedBy returns the chunks of the replicas that are left above the cuts in a log object.
-func droppedBy(w *world.World, logObject *world.Object) (dropped []format.Chunk) {
-	for _, change := range changesIn(logObject) {
-		star, epoch, part, _ := keys.ParseChain(change.Key) // Other rows have no part.
-		head, err := format.DecodeChainHead(change.Val)
-		if part != keys.PartHead || err != nil || head.State == format.ChainOpen {
-			continue
-		}
-		for _, s := range datedSlots(w) {
-			if s.chain == keys.ChainPrefix(star, epoch) && s.Key >= keys.Slot(star, epoch, head.Cut) {
-				dropped = append(dropped, s.chunks...)
+// dropped returns the chunks of the replicas that are left above the cuts in the lost log object.
+func (e *evidence) dropped() (chunks []format.Chunk) {
+	for _, cut := range cutsIn(e.lost) {
+		for _, s := range datedSlots(e.buckets) {
+			if cut.drops(s) {
+				chunks = append(chunks, s.chunks...)
 			}
 		}
 	}
-	return dropped
+	return chunks
 }
 
 // laterSlots returns the replicas of the slots that follow the lost one in its chain.
@@ -135,8 +130,10 @@ func (c *Cluster) judgeLoss(w *world.World, e *evidence, report *restore.Report,
 	switch {
 	case e.star == "":
 		c.judgeLostCreations(e, report, when)
-		dropped = droppedBy(e.buckets, e.lost)
-		c.Count.Restores.LostCuts += int64(min(len(dropped), 1))
+		dropped = e.dropped()
+		if dropped != nil && report.OfStreams != nil {
+			c.Count.Restores.Overlaps++
+		}
 	case e.provesSlot(c.Dials.Shards):
 		c.Count.Restores.Proven++
 		gone = []*world.Object{e.lost}

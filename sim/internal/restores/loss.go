@@ -56,8 +56,11 @@ func (c *Cluster) followLosses(change *world.Change) {
 	case noManifest == nil && change.Key > t.manifest && t.uncovered != nil:
 		random := rand.New(rand.NewPCG(uint64(c.Now()), uint64(c.Count.Effects)))
 		c.tryLoss(change, t.uncovered[random.IntN(len(t.uncovered))], c.Options.LossyRestores)
-		if i := slices.IndexFunc(t.otherLogs, func(o *world.Object) bool { return droppedBy(c.World, o) != nil }); i >= 0 {
-			c.tryLoss(change, t.otherLogs[i], false) // Few cuts drop a replica, so chance would seldom choose one.
+		if i := slices.IndexFunc(t.otherLogs, func(o *world.Object) bool { return cutsIn(o) != nil }); i >= 0 {
+			c.tryLoss(change, t.otherLogs[i], false)
+		}
+		if slot := c.halfAbsorbed(change); slot != nil {
+			c.tryLoss(change, slot, false)
 		}
 		ofStreams := slices.DeleteFunc(slices.Clone(t.otherLogs), func(o *world.Object) bool { return c.streamsWithRecords(o, 0) == nil })
 		if len(ofStreams) > 0 && random.IntN(2) == 0 {
@@ -80,6 +83,63 @@ func changesIn(o *world.Object) (changes []backup.Change) {
 		}
 	}
 	return changes
+}
+
+// cut is the first slot that does not belong to a chain.
+type cut struct {
+	star        string
+	epoch, slot uint64
+}
+
+func (c cut) drops(s datedSlot) bool {
+	return s.chain == keys.ChainPrefix(c.star, c.epoch) && s.Key >= keys.Slot(c.star, c.epoch, c.slot)
+}
+
+// cutsIn returns the cuts that a log object holds.
+func cutsIn(o *world.Object) (cuts []cut) {
+	for _, change := range changesIn(o) {
+		star, epoch, part, _ := keys.ParseChain(change.Key) // Other rows have no part.
+		if head, err := format.DecodeChainHead(change.Val); part == keys.PartHead && err == nil && head.State != format.ChainOpen {
+			cuts = append(cuts, cut{star, epoch, head.Cut})
+		}
+	}
+	return cuts
+}
+
+// landStragglers puts a slot at each cut in a log object, unless the cut has dropped one, which is rare. The slot
+// stands for a write that lands after the purge of the fences, and continues a stream of the slot before it.
+func landStragglers(w *world.World, logObject *world.Object) {
+	for _, cut := range cutsIn(logObject) {
+		slots := datedSlots(w)
+		if slices.ContainsFunc(slots, cut.drops) {
+			continue
+		}
+		for _, s := range slots {
+			if s.Key != keys.Slot(cut.star, cut.epoch, cut.slot-1) || len(s.chunks) == 0 {
+				continue
+			}
+			const record = "x"
+			last := s.chunks[len(s.chunks)-1]
+			tail, _ := format.EncodeTail(format.SlotObject, 1, []format.Chunk{{Stream: last.Stream, First: last.End(), Count: 1, Len: 1,
+				CRC: format.CRC([]byte(record)), Oldest: last.Newest, Newest: last.Newest, FirstTimestamp: last.LastTimestamp, LastTimestamp: last.LastTimestamp}})
+			w.PutObject(s.store, keys.Slot(cut.star, cut.epoch, cut.slot), world.Literal(record+tail), s.Born)
+		}
+	}
+}
+
+// halfAbsorbed returns a slot to which the backup before a manifest has a ref, but which is not below that
+// backup's checkpoint. It returns nil if there is none.
+func (c *Cluster) halfAbsorbed(manifest *world.Change) *world.Object {
+	w := c.World.Clone()
+	w.Bucket(manifest.Store).Remove(manifest.Key)
+	e := c.evidenceIn(w, &world.Object{})
+	for _, s := range datedSlots(w) {
+		e.star, e.epoch, e.slot, _ = keys.ParseSlot(s.Key) // datedSlots has parsed it.
+		if !e.isAbsorbed() && e.refStore() != "" {
+			return s.Object
+		}
+	}
+	return nil
 }
 
 // streamsWithRecords returns the streams with acknowledged records whose row a log object changes after a revision.
@@ -117,6 +177,7 @@ func (c *Cluster) tryLoss(manifest *world.Change, lost *world.Object, repeat boo
 		bucket.Remove(lost.Key)
 	}
 	c.announceStars(w, lost)
+	landStragglers(w, lost)
 	left := c.evidenceIn(w.Clone(), lost)
 	if left.isAbsorbed() {
 		return
