@@ -28,7 +28,7 @@ func Kind(what string) string {
 	head := invariant.FindString(what)
 	what = trialRestore.ReplaceAllString(what[len(head):], "")
 	var words []string
-	for field := range strings.FieldsSeq(WithoutBrackets(quoted.ReplaceAllString(what, ""))) {
+	for field := range strings.FieldsSeq(withoutBrackets(quoted.ReplaceAllString(what, ""))) {
 		field = strings.TrimRight(field, ".,:;")
 		if m := key.FindStringSubmatch(field); m != nil {
 			words = append(words, m[1]+"/")
@@ -39,8 +39,8 @@ func Kind(what string) string {
 	return head + strings.Join(append(words[:min(len(words), kindWords)], sourceLine.FindString(what)), " ")
 }
 
-// WithoutBrackets removes what is in brackets. Any bracket closes any other, as in "[3, 7)".
-func WithoutBrackets(s string) string {
+// withoutBrackets removes what is in brackets. Any bracket closes any other, as in "[3, 7)".
+func withoutBrackets(s string) string {
 	depth := 0
 	return strings.Map(func(r rune) rune {
 		switch {

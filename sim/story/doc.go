@@ -21,7 +21,7 @@
 // job is one marker's duty, the markers of one chain in a page, or what a branch of another process
 // did since it last waited.
 //
-// The story of a trial also lists what its last machine has read. That of a panic has only the callers, and the
+// The story of a trial also lists what its machines have read. That of a panic has only the callers, and the
 // job whose turn has panicked (panic.go).
 //
 // go test ./faults/mutants -run TestPlantedAreKilled -stories checks for every mutant that the story

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"nova/core"
 	"nova/core/format"
@@ -69,7 +70,6 @@ func runInTrial(s *sim.Sim, m reader, replies int) {
 	for s.TrialTurn(&x, "gc", nil); m.reads < replies; s.TrialTurn(&x, "gc", nil) {
 		m.Step(x.Deliver(x.Effects[0].Path, core.Reply{Val: format.EncodeNumber(uint64(70 + m.reads))}))
 	}
-	s.BreakLaw(law.Acked, "on a copy of the cluster, a read ends early (std-a/%s is lost; %s is damaged)", keys.Slot("star-0", 1, 2), keys.Stream(1))
 }
 
 func storyOf(t *testing.T, scene func(*sim.Sim)) (string, *record.Record) {
@@ -110,9 +110,25 @@ func TestThePanicOfAJudgeIsBlamedOnNoMachine(t *testing.T) {
 	}
 }
 
-func TestTheStoryOfATrialHasItsReadsAndNoUnreadHarm(t *testing.T) {
-	text, _ := storyOf(t, func(s *sim.Sim) { runInTrial(s, panicsAt(-1), 3) })
-	wantAll(t, text, "the story of stream/1:\n", "the reads of trial#1:\n  get stream/0 -> ok: 70", "\n  get stream/2 -> ok: 72")
+func TestTheStoryOfATrialHasItsReadsAndNoUnrelatedFault(t *testing.T) {
+	injected := "(std-a/" + keys.Slot("star-0", 1, 2) + " is lost in [3, 7); " + keys.Stream(1) + " is damaged)"
+	for result, subject := range map[string]string{"a read ends early": "stream/1", keys.Trim(2) + " is wrong (it has fallen)": "trim/2"} {
+		text, _ := storyOf(t, func(s *sim.Sim) {
+			defer s.BeginTrial()()
+			var call core.Call
+			x, all := s.TrialExchange(s.Now()), core.Scan("\x00", "\xff", 1)
+			call.Await(x.Start(), all)
+			s.TrialTurn(&x, "", nil)
+			call.Await(x.Deliver(x.Effects[0].Path, core.Reply{}), all)
+			s.TrialTurn(&x, "", nil)
+			runInTrial(s, panicsAt(-1), 3)
+			s.BreakLaw(law.Acked, "on a copy of the cluster, %s %s", result, injected)
+		})
+		wantAll(t, text, "the story of "+subject+":\n", "  trial#1  scan [", "  trial#2  get stream/0 -> ok: 70", "  trial#2  get stream/2 -> ok: 72")
+		if strings.Contains(text, "\x00") || !utf8.ValidString(text) {
+			t.Errorf("the story is no text: %q", text)
+		}
+	}
 }
 
 func TestAMarkerSaysHowOftenItHasFailed(t *testing.T) {

@@ -143,7 +143,7 @@ func Tell(all []*sim.Event, b *law.Breach) *Story {
 func (s *Story) followSubjects(all, trial []*sim.Event) {
 	named := *s.Breach
 	if len(trial) > 0 {
-		named.What = withoutUnreadHarm(named.What, trial)
+		named.What = subjectsText(named.What, trial)
 	}
 	if i := lastIndex(all, isObjected); i >= 0 {
 		named.What += " " + all[i].Objection
@@ -324,7 +324,7 @@ func (s *Story) Lines() []string {
 }
 
 // JobLines lists the steps and the mutations of the story's job, or nothing if it has none. It also has the callers
-// of a panic, and the reads of a machine in a trial.
+// of a panic, and the reads of a trial.
 func (s *Story) JobLines() []string {
 	mutations := s.Job.lines("that job", func(e *sim.Event) string { return fmt.Sprintf("%8d  %s", e.At, e.Proc) })
 	return slices.Concat(s.callerLines(), s.lead.stepLines(), s.trialReadLines(), mutations)
