@@ -2,10 +2,10 @@ package main
 
 import (
 	"encoding/xml"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,20 +18,17 @@ import (
 // answerBlank is the answer of a store that fails after its status line.
 func answerBlank(w http.ResponseWriter) { _, _ = io.WriteString(w, xml.Header) }
 
-// blankOnce gives a blank answer to the first request of each kind. It leaves those alone whose kind is "".
-func (c *simulated) blankOnce(kindOf func(*http.Request) string) (hits *atomic.Int64) {
-	var seen sync.Map
-	hits = new(atomic.Int64)
+// blankOne gives a blank answer to request number n of a kind, and counts the requests of that kind.
+func (c *simulated) blankOne(n int64, isOfKind func(*http.Request) bool) (sent *atomic.Int64) {
+	sent = new(atomic.Int64)
 	c.quirk.Store(new(quirk(func(w http.ResponseWriter, r *http.Request) bool {
-		kind := kindOf(r)
-		if _, again := seen.LoadOrStore(kind, true); again || kind == "" {
-			return false
+		isHit := isOfKind(r) && sent.Add(1) == n
+		if isHit {
+			answerBlank(w)
 		}
-		hits.Add(1)
-		answerBlank(w)
-		return true
+		return isHit
 	})))
-	return hits
+	return sent
 }
 
 func (c *simulated) keepFor(stream string, age time.Duration) {
@@ -40,58 +37,61 @@ func (c *simulated) keepFor(stream string, age time.Duration) {
 	c.must(err)
 }
 
+// Each takeover has another of its listings answered blank, up to as many as one without a fault sends.
 func TestATakeoverRepeatsABlankListingOfTheChangeLog(t *testing.T) {
 	tier.Long(t)
 	simulate(t, oneBucket, func(c *simulated) {
-		const year = 365 * 24 * time.Hour
-		c.add("deleted", 1)
-		c.add("kept", 1)
-		c.keepFor("kept", time.Hour)
-		c.says(true, "", "backup now")
-		c.must(c.stream("deleted").Delete(c.Context()))
-		c.add("new", 2)
-		c.keepFor("kept", year)
-		time.Sleep(6 * time.Second) // The star absorbs the records.
-
-		hits := c.blankOnce(func(r *http.Request) string {
-			if query := r.URL.Query(); strings.Contains(query.Get("prefix"), keys.LogsPrefix) {
-				return query.Get("prefix") + " " + query.Get("start-after")
-			}
-			return ""
-		})
-		c.must(c.takeOver())
-		c.quirk.Store(nil)
-		if hits.Load() == 0 {
+		listings := c.takeOverWithBlankListing(0)
+		if listings == 0 {
 			c.Fatal("the takeover has not listed the change log")
 		}
-
-		c.star.start()
-		c.reads("new")
-		c.reads("kept")
-		if _, err := c.stream("deleted").Tail(c.Context()); !s2.HasCode(err, s2.CodeStreamNotFound) {
-			c.Errorf("the deleted stream is back: %v", err)
-		}
-		config, err := c.stream("kept").Config(c.Context())
-		c.must(err)
-		if age := config.RetentionPolicy.AgeSecs; age != uint64(year.Seconds()) {
-			c.Errorf("the retention is %d seconds", age)
+		for n := range listings {
+			c.takeOverWithBlankListing(n + 1)
 		}
 	})
+}
+
+// takeOverWithBlankListing requires that three changes after a backup survive. It returns the number of listings.
+func (c *simulated) takeOverWithBlankListing(n int64) int64 {
+	const year = 365 * 24 * time.Hour
+	deleted, kept, created := fmt.Sprint("deleted-", n), fmt.Sprint("kept-", n), fmt.Sprint("created-", n)
+	c.add(deleted, 1)
+	c.add(kept, 1)
+	c.keepFor(kept, time.Hour)
+	time.Sleep(6 * time.Second) // The star absorbs the records.
+	c.says(true, "", "backup now")
+	c.must(c.stream(deleted).Delete(c.Context()))
+	c.add(created, 0) // A record in a slot would show the restore that it lacks a change.
+	c.keepFor(kept, year)
+
+	sent := c.blankOne(n, func(r *http.Request) bool { return strings.Contains(r.URL.Query().Get("prefix"), keys.LogsPrefix) })
+	c.must(c.takeOver())
+	c.quirk.Store(nil)
+
+	c.star.start()
+	if _, err := c.stream(deleted).Tail(c.Context()); !s2.HasCode(err, s2.CodeStreamNotFound) {
+		c.Errorf("after a blank answer to listing %d, the deleted stream is back: %v", n, err)
+	}
+	config, err := c.stream(kept).Config(c.Context())
+	c.must(err)
+	if age := config.RetentionPolicy.AgeSecs; age != uint64(year.Seconds()) {
+		c.Errorf("after a blank answer to listing %d, the retention is %d seconds", n, age)
+	}
+	c.reads(created)
+	c.reads(kept)
+	return sent.Load()
 }
 
 func TestAnAppendWhosePutIsAnsweredBlankIsStored(t *testing.T) {
 	tier.Long(t)
 	simulate(t, oneBucket, func(c *simulated) {
 		c.add("logs", 1)
-		hits := c.blankOnce(func(r *http.Request) string {
-			if r.Method == http.MethodPut && strings.Contains(r.URL.Path, keys.SlotsPrefix) {
-				return "a slot"
-			}
-			return ""
+		sent := c.blankOne(1, func(r *http.Request) bool {
+			return r.Method == http.MethodPut && strings.Contains(r.URL.Path, keys.SlotsPrefix)
 		})
 		c.add("logs", 1)
-		if stored := c.holders(anySlot, "logs", 1); hits.Load() != 1 || len(stored) != 1 {
-			c.Errorf("after %d blank answers, the acknowledged record is in %q", hits.Load(), stored)
+		if stored := c.holders(anySlot, "logs", 1); sent.Load() < 2 || len(stored) != 1 {
+			c.Errorf("after %d PUTs, the acknowledged record is in %q", sent.Load(), stored)
 		}
 		c.star.restart()
 		c.reads("logs")
