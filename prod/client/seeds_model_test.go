@@ -42,6 +42,7 @@ func TestSeedsOfDeliveries(t *testing.T) {
 		if c.Below("faults", 3) > 0 {
 			c.Step("spoil streams", 1, s.spoilStreams)
 			c.Step("damage a delivered record", 2, s.damageDelivered)
+			c.Step("fail one read", 1, func() { s.grownStream().failsOnce = true })
 			c.Step("outage", 1, func() {
 				s.outageEnds = time.Now().Add(steptest.Pick(c, "for", 3*time.Second, 30*time.Second, 70*time.Second))
 			})
@@ -107,6 +108,7 @@ type version struct {
 	lost          *s2.LostRange
 	deleted       bool
 	trouble       s2.Code // of reads
+	failsOnce     bool    // the next read meets the shortest of outages
 	damage        damage
 	changed       time.Time
 }
@@ -337,6 +339,8 @@ func (r *modelRun) read(request *http.Request) ([]byte, error) {
 		return nil, s2.Errorf(s2.CodeStreamNotFound, "deleted")
 	case v.trouble != "":
 		err = s2.Errorf(v.trouble, "trouble")
+	case v.failsOnce:
+		v.failsOnce, err = false, s2.Errorf(s2.CodeUnavailable, "for a moment")
 	case ask.Start >= uint64(max(len(v.timestamps), len(r.passed[id]))): // The list is from before a restore.
 		err = &s2.OutOfRange{Tail: s2.Position{SeqNum: uint64(len(v.timestamps))}}
 	case v.isDamaged(max(ask.Start, v.first)):
