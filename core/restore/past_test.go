@@ -175,3 +175,33 @@ func TestARestoreToATimeNeedsNoLoggedCut(t *testing.T) {
 		t.Errorf("it ends %s with %d and %d records: %+v", v, c.end(early), c.end(late), report)
 	}
 }
+
+// The slot is not late enough to end its chain, so only its own stream lacks a record.
+func TestARestoreToATimeReportsASlotThatIsDatedJustAfterTheTime(t *testing.T) {
+	for _, beyondSkew := range []core.Ms{0, 1} {
+		c := newCluster(t)
+		misdated, other := c.create("misdated"), c.create("other")
+		c.fill(misdated, 0)
+		until := c.Now + hour
+		c.Now = until + 1
+		c.putSlots("s", 1, 0, 0, 1, misdated)
+		c.Now -= c.Dials.Skew + beyondSkew
+		c.putSlots("s", 1, 1, 0, 1, other)
+		if report, _ := c.past(until); len(report.OfSlots) != int(beyondSkew) || c.end(misdated) != 0 {
+			t.Errorf("a next slot from %d ms beyond the skew gives %d records: %+v", beyondSkew, c.end(misdated), report)
+		}
+	}
+}
+
+// One stream has a gap. In the same slot, another has its second record from after the time.
+func TestARestoreToATimeSeesNoGapBeforeRecordsThatItLeavesOut(t *testing.T) {
+	c := newCluster(t)
+	whole, broken := c.create("whole"), c.create("broken")
+	c.fill(whole, 0)
+	until := c.Now
+	c.putSlotOf("s", 1, 0, format.Chunk{Stream: whole, Newest: until + 1})
+	c.putSlotOf("s", 1, 1, format.Chunk{Stream: whole, First: 1, Newest: until + 1}, format.Chunk{Stream: broken, First: 1})
+	if report, _ := c.past(until); len(report.OfStreams) != 1 || report.OfStreams[0].Stream != "broken" {
+		t.Errorf("the report is %+v", report)
+	}
+}

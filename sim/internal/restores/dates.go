@@ -13,8 +13,9 @@ import (
 	"nova/sim/world"
 )
 
-// A restore to a time goes by the dates of records, and reports dates that contradict each other. In production
-// only a wrong clock gives such dates. Clients of the simulator also date records back, to make work for retention.
+// A restore to a time goes by the dates of records, and reports dates that contradict each other. In production,
+// a wrong clock or a long queue of appends gives such dates. Clients of the simulator also date records back, to make
+// work for retention.
 
 // datedSlot is a replica of a slot, with the time of its newest record.
 type datedSlot struct {
@@ -122,13 +123,13 @@ func (c *Cluster) tryClockAhead(w *world.World, p *past, order *restore.Order, f
 	first := recent[random.IntN(len(recent))]
 	star, epoch, number, _ := keys.ParseSlot(first.Key) // datedSlots has parsed it.
 	end := keys.Slot(star, epoch, number+1+random.Uint64N(8)/2)
-	date := c.Now() + [...]core.Ms{4 * c.Dials.Skew, 3_600_000}[random.IntN(2)]
+	date := [...]core.Ms{p.until + c.Dials.Skew, c.Now() + 4*c.Dials.Skew, c.Now() + 3_600_000}[random.IntN(3)]
 	isNoticed, acked := false, c.ackedChunks()
 	for _, s := range slots {
 		if s.Key >= first.Key && s.Key < end {
 			w.PutObject(s.store, s.Key, s.redated(date), s.Born)
 		}
-		isNoticed = isNoticed || (s.Key == end && slices.ContainsFunc(acked, s.holds))
+		isNoticed = isNoticed || (s.Key == end && s.date < date-c.Dials.Skew && slices.ContainsFunc(acked, s.holds))
 	}
 	if !isNoticed {
 		return
