@@ -48,7 +48,7 @@ func TestSeedsAreOneEverywhere(t *testing.T) {
 	if n, err := strconv.Atoi(os.Getenv(childEnv)); err == nil { // the child
 		w := bufio.NewWriter(os.Stdout)
 		for seed := range uint64(n) {
-			fmt.Fprintf(w, "%s\n%s", nextLog, logOf(t, seed))
+			_, _ = fmt.Fprintf(w, "%s\n%s", nextLog, logOf(t, seed)) // Flush reports the error.
 		}
 		fmt.Fprintln(w, nextLog)
 		if err := w.Flush(); err != nil {

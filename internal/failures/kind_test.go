@@ -32,7 +32,7 @@ func TestFailuresAreToldApart(t *testing.T) {
 	for i, group := range groups {
 		for _, what := range group {
 			kind := Kind(what)
-			if other, known := groupOf[kind]; known && other != i || kind != Kind(group[0]) {
+			if other, known := groupOf[kind]; (known && other != i) || kind != Kind(group[0]) {
 				t.Errorf("%q is of the kind %q, which is that of another group, or not that of its own", what, kind)
 			}
 			groupOf[kind] = i

@@ -270,7 +270,7 @@ func (d *directory) keep(f *failure, got outcome) (bool, error) {
 func (d *directory) sameAs(f *failure) *failure {
 	kind := failures.Kind(f.What)
 	for _, known := range d.Failures {
-		if known.run == f.run || known.Build == f.Build && failures.Kind(known.What) == kind {
+		if known.run == f.run || (known.Build == f.Build && failures.Kind(known.What) == kind) {
 			return known
 		}
 	}

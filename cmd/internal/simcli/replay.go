@@ -34,7 +34,7 @@ func newSimReplay() *cobra.Command {
 		if tell && (gone != nil || info.IsDir()) {
 			return cli.Usage(c, fmt.Errorf("--story needs a record's file, and %q is none", given[0]))
 		}
-		if gone == nil && info.IsDir() || len(given) > 1 {
+		if (gone == nil && info.IsDir()) || len(given) > 1 {
 			return replayJournals(c, given, &recording, &flags, log)
 		}
 		if err := errors.Join(ofJournals.check(c, "a seed or a record"), canWrite("--html", page), canWrite("--picture", picture)); err != nil {
