@@ -59,7 +59,7 @@ func ConnectTo(ctx context.Context, account, endpoint string, transport http.Rou
 	if key := os.Getenv(keyVariable); key != "" && account == usual {
 		load, err = fromKey(address, account, key)
 	} else if private {
-		load, err = fromIdentity(address, account, endpoint == "", azcore.ClientOptions{Transport: &http.Client{Transport: transport}})
+		load, err = fromIdentity(address, account, endpoint == "", azcore.ClientOptions{Transport: &http.Client{Transport: transport, CheckRedirect: provider.KeepSecret}})
 	} else {
 		err = fmt.Errorf("%s has no TLS, so tokens could be read on the way: use https", address)
 	}

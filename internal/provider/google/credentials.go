@@ -39,7 +39,7 @@ func Connect(ctx context.Context, endpoint string, transport http.RoundTripper) 
 	if endpoint != "" {
 		transport = withoutMetadata{transport}
 	}
-	load := (&tokens{client: &http.Client{Transport: transport, Timeout: tokenWithin}}).load
+	load := (&tokens{client: &http.Client{Transport: transport, Timeout: tokenWithin, CheckRedirect: provider.KeepSecret}}).load
 	switch hasFile := os.Getenv(fileVariable) != ""; {
 	case hasFile && !private:
 		return nil, fmt.Errorf("%s has no TLS, so tokens for %s could be read on the way: use https, or unset %s for an emulator", address, name, fileVariable)
