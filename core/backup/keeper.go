@@ -24,6 +24,7 @@ const (
 // of space.
 type Keeper struct {
 	ClusterID string // see Backup
+	Size      int64  // bytes that the metastore has in use, which the host keeps up to date; 0: unknown
 
 	standby bool // another auditor holds shard 0
 	once    bool
@@ -37,6 +38,7 @@ type Keeper struct {
 	began   core.Ms     // this keeper's last attempt
 	wait    core.Ms     // until the next look
 	took    core.Ms     // of that attempt
+	sizeWas int64       // Size when that attempt began
 
 	Why      string       // why the last backup failed; "": it did not
 	Missed   []core.Store // that the last backup had to leave out; immutable
@@ -91,7 +93,7 @@ func (k *Keeper) Step(t core.Turn, e *core.Env) bool {
 				k.Why, k.Missed, k.Unpruned = "", nil, nil // Another keeper has taken over.
 			}
 			if k.step, k.wait = keeperWait, k.untilDue(e, t.Now); k.wait == 0 {
-				k.backup.ClusterID, k.began, k.step = k.ClusterID, t.Now, keeperTakeBackup
+				k.backup.ClusterID, k.began, k.sizeWas, k.step = k.ClusterID, t.Now, k.Size, keeperTakeBackup
 			}
 			k.list = List{}
 		case keeperTakeBackup:
@@ -146,9 +148,17 @@ func (k *Keeper) pruneAll(t core.Turn, e *core.Env, stores []core.Store, oldest 
 	return true
 }
 
-// untilDue returns the time left before the next backup. A time in the future came from a wrong
-// clock, and delays nothing. A slow backup stretches the interval at most sixfold, because garbage
-// waits for two.
+// expectedDuration is how long the last backup took, scaled by how much the metastore has shrunk since.
+func (k *Keeper) expectedDuration() core.Ms {
+	if k.Size == 0 || k.Size >= k.sizeWas {
+		return k.took
+	}
+	return k.took * core.Ms(1000*k.Size/k.sizeWas) / 1000
+}
+
+// untilDue returns the time left before the next backup, or before the keeper must check again. A time
+// in the future came from a wrong clock, and delays nothing. A slow backup stretches the interval at most
+// sixfold, because garbage waits for two.
 func (k *Keeper) untilDue(e *core.Env, now core.Ms) core.Ms {
 	left := func(since, interval core.Ms) core.Ms {
 		if since > now+e.Dials.Skew {
@@ -156,7 +166,10 @@ func (k *Keeper) untilDue(e *core.Env, now core.Ms) core.Ms {
 		}
 		return max(0, since+interval-now)
 	}
-	wait := left(k.began, min(restFactor*k.took, 6*e.Dials.BackupEvery))
+	wait := left(k.began, min(restFactor*k.expectedDuration(), 6*e.Dials.BackupEvery))
+	if k.sizeWas > 0 { // A round of rewrites may remove most rows at any time.
+		wait = min(wait, max(e.Dials.BackupEvery/Polls, 1))
+	}
 	switch own := k.list.Newest(e.Generation); {
 	case k.standby && len(own) > 0: // It may hold the shard by its next look.
 		return min(max(wait, left(own[0].Began, overdue*e.Dials.BackupEvery)), e.Dials.BackupEvery/2)

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/keys"
+	"nova/internal/testkit/memstores"
 	"nova/prod/exec"
 )
 
@@ -38,4 +40,35 @@ func TestBackupsAreSpacedOutUntilAMarkerIsWritten(t *testing.T) {
 		pace.markerWritten("")
 		expect("after a broken watch", 1000, 2)
 	})
+}
+
+// The first backup takes a little over two seconds, and so stretches the interval about fourfold.
+func TestBackupsComeSoonerOnceTheMetastoreHasShrunk(t *testing.T) {
+	const every, percentBefore = 10 * time.Second, 40
+	for percentAfter, want := range map[int64]time.Duration{1: every, 20: 2 * every, 40: 4 * every, 50: 4 * every} {
+		synctest.Test(t, func(t *testing.T) {
+			dials := memstores.ForLongWaits(DefaultDials())
+			dials.BackupEvery = core.Ms(every.Milliseconds())
+			stores := memstores.Start(t, dials)
+			stores.SetPercentFull(percentBefore)
+			c, began := opened(t, configOf(t, stores)), make(chan time.Time, 2)
+			stores.BeforeMetaRequest(func(op *core.Op) {
+				if op.Kind == core.KScan && op.Key == backup.FirstKey {
+					began <- time.Now()
+					time.Sleep(2 * time.Second)
+				}
+			})
+			auditor, err := c.StartAuditor(AuditorConfig{ID: "a"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer auditor.Kill()
+			first := <-began
+			time.Sleep(every / 2)
+			stores.SetPercentFull(percentAfter)
+			if got := (<-began).Sub(first); got < want-time.Second || got > want*5/4+every/5 {
+				t.Errorf("from %d%% to %d%%: the next backup begins after %v, want %v", percentBefore, percentAfter, got, want)
+			}
+		})
+	}
 }

@@ -37,6 +37,7 @@ func (b *backupTasks) newKeeper(e *core.Env, _ *slog.Logger) exec.StepFunc {
 	k := &b.keeper
 	*k = backup.Keeper{ClusterID: b.c.identity.ID, Why: k.Why, Missed: k.Missed, Unpruned: k.Unpruned}
 	return func(t core.Turn) bool {
+		k.Size = b.c.pressure.Space().InUse
 		done := k.Step(t, e)
 		b.c.auditing.backupOvertaken.Store(k.Overtaken())
 		b.report(takingBackups, k.Why)
