@@ -25,10 +25,10 @@ spec:
                 - configMapRef: {name: nova}
                 - secretRef: {name: nova-credentials, optional: true}
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-              resources: {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 512Mi}}
+              resources: {requests: {cpu: 250m, memory: 512Mi, ephemeral-storage: 8Gi}, limits: {memory: 512Mi}}
               volumeMounts:
                 - {name: state, mountPath: /var/lib/nova-scrub}
-                - {name: tmp, mountPath: /tmp} # The check of the invariants needs about 250 bytes for each object.
+                - {name: tmp, mountPath: /tmp} # It needs about 250 bytes for each object, and 300 for each append that waits for a rewrite.
           volumes:
             - {name: tmp, emptyDir: {}}
             - {name: state, persistentVolumeClaim: {claimName: nova-scrub}}

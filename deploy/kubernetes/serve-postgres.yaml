@@ -97,7 +97,7 @@ spec:
               envFrom:
                 - secretRef: {name: nova-credentials, optional: true}
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-              resources: {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 512Mi}}
+              resources: {requests: {cpu: 250m, memory: 512Mi, ephemeral-storage: 8Gi}, limits: {memory: 512Mi}}
               volumeMounts:
                 - {name: postgres, mountPath: /etc/nova-postgres, readOnly: true}
                 - {name: tmp, mountPath: /tmp}

@@ -96,7 +96,7 @@ spec:
               envFrom:
                 - secretRef: {name: nova-credentials, optional: true}
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-              resources: {requests: {cpu: 250m, memory: 512Mi}, limits: {memory: 512Mi}}
+              resources: {requests: {cpu: 250m, memory: 512Mi, ephemeral-storage: 4Gi}, limits: {memory: 512Mi}}
               volumeMounts:
                 - {name: data, mountPath: /var/lib/nova}
                 - {name: tmp, mountPath: /tmp}

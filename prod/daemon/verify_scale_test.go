@@ -268,7 +268,7 @@ const mebi = 1 << 20
 // of the memory that they take together: 2 MiB for a thousand.
 //
 // Spec C33: `nova verify --quick` of five million objects in 50,000 streams, and a decommission's
-// sweep of five million slots, stay under 300 MiB. Verify holds one stream or chain whole.
+// sweep of five million slots, stay under 300 MiB. Verify holds one stream whole.
 func TestVerifyOfManyKeys(t *testing.T) {
 	tier.Computing(t)
 	v := newVast(2000)

@@ -67,6 +67,7 @@ var layers = []layer{
 	{folder: "internal/testkit/novabin", may: []string{"internal/child"}},
 	{folder: "internal/testkit/poll"},
 	{folder: "internal/testkit/loads", may: []string{"core", "core/format", "core/keys", "sim/world"}},
+	{folder: "internal/testkit/backlog", may: []string{"core", "core/format", "core/keys"}},
 	{folder: "internal/testkit/cmdtest", may: []string{testkit}, foreign: []string{"golang.org/x/sys"}},
 	{folder: "internal/testkit/pgtest", may: []string{"internal/child"}, foreign: []string{"github.com/jackc/pgx"}},
 	{folder: "internal/s2name"},
@@ -93,7 +94,7 @@ var layers = []layer{
 	{folder: "prod/internal/start", pure: true},
 	{folder: "prod/internal/tenant", pure: true, may: []string{"core"}},
 	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/sizes", "internal/wait", "prod/exec"}, tests: []string{"internal/testkit/pgtest", "internal/testkit/steptest"}, foreign: []string{"github.com/jackc/pgx"}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/shipped", "internal/sizes", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/testkit/steptest", "internal/testkit/memfs", "internal/testkit/certtest", memstores, "internal/leases", "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
+	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/shipped", "internal/sizes", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/testkit/backlog", "internal/testkit/steptest", "internal/testkit/memfs", "internal/testkit/certtest", memstores, "internal/leases", "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
 }

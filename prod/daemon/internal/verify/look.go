@@ -26,7 +26,10 @@ type look struct {
 	ctx     context.Context
 	options *Options
 	last    bool   // its breaches count
-	parts   *spill // those of streams first, then those of chains
+	parts   *spill // those of streams first, then those of chains, then those of slotRanges
+
+	weights    [2 * lookParts]int64 // of each part's findings; those of a chain include its slots
+	slotRanges map[slotRange]int    // where the spill has the slots of each, and the spans that name them
 
 	shared        []core.Row // rows that bear on many parts: the generation, and irrevocable records
 	judgeOfOthers *law.Judge // judges the rows that belong to no part, a page at a time
@@ -46,17 +49,18 @@ type look struct {
 	evaluated [law.Laws]int
 }
 
-// streamRows is the rows of a stream that bear on each of its refs.
+// streamRows is what the descriptor and the watermark of a stream say about its refs.
 type streamRows struct {
-	id                    string   // as it stands in keys
-	descriptor, watermark core.Row // Rev 0: there is none
+	id        string // as it stands in keys
+	live      bool   // both rows are intact, and the stream is not deleted
+	watermark uint64
 }
 
 // lookOnce looks at the parts that have not passed, and judges what it has seen. Earlier has the hashes
 // of the breaches that all earlier looks have shown.
 func (c *Cluster) lookOnce(ctx context.Context, o *Options, earlier []uint64, last bool) (*look, error) {
 	l := &look{c: c, ctx: ctx, options: o, last: last, parts: newSpill(2 * lookParts), latestDate: c.Now() + c.Dials.FarAhead}
-	l.found.earlier = earlier
+	l.found.earlier, l.slotRanges = earlier, map[slotRange]int{}
 	defer l.parts.close()
 	l.checksums = checksummer{c: c, ctx: ctx}
 	defer l.checksums.close()
@@ -69,10 +73,19 @@ func (c *Cluster) lookOnce(ctx context.Context, o *Options, earlier []uint64, la
 	return l, nil
 }
 
-// put adds a finding to its part, unless that has passed.
-func (l *look) put(part int, f *finding) error {
+// put adds a finding to its owner's part, unless that has passed.
+func (l *look) put(o owner, f *finding) error {
+	part := o.part()
 	if l.options.Position.hasPassed(part) {
 		return nil
+	}
+	f.unit = o.unit
+	if o.isChain && f.kind == findingObject {
+		f.footers = slotFooter
+	}
+	l.weights[part] += f.weight()
+	if o.isChain && (f.kind == findingObject || f.kind == findingSpan) {
+		part = l.partOfSlot(o)
 	}
 	return l.parts.putFinding(part, f)
 }
@@ -83,7 +96,7 @@ func (l *look) listObjects() error {
 		var failed error
 		err := l.c.listStore(l.ctx, name, func(it core.Item) {
 			if failed == nil {
-				failed = l.put(partOfObject(it.Key), &finding{kind: findingObject, object: law.Object{Store: name, Key: it.Key, Size: it.Size}})
+				failed = l.put(ownerOfObject(it.Key), &finding{kind: findingObject, object: law.Object{Store: name, Key: it.Key, Size: it.Size}})
 			}
 		})
 		if err = cmp.Or(err, failed); err != nil {
@@ -104,7 +117,7 @@ func (l *look) listUploads() error {
 		more, err := u.Uploads(l.ctx, func(it core.Item) {
 			if failed == nil && !strings.HasPrefix(it.Key, s3store.Reserved) {
 				l.standing.Uploads++
-				failed = l.put(partOfObject(it.Key), &finding{kind: findingUpload, upload: law.Upload{Store: name, Key: it.Key, ID: it.Upload}})
+				failed = l.put(ownerOfObject(it.Key), &finding{kind: findingUpload, upload: law.Upload{Store: name, Key: it.Key, ID: it.Upload}})
 			}
 		})
 		if err != nil {
@@ -121,8 +134,7 @@ func (l *look) listUploads() error {
 }
 
 // readRows reads all rows at one revision. The descriptors and watermarks of streams are read
-// beside their refs: a ref that names slots goes to the part of the slots' chain as well, and
-// is judged there by these two rows.
+// beside their refs, because these two rows say which spans of a ref are live.
 func (l *look) readRows() (err error) {
 	refs, refsEnd := keys.RefsRange()
 	if l.revision, err = scan.Rows(l.ctx, l.c.Meta, 0, "", refs, l.addRow); err != nil {
@@ -161,12 +173,13 @@ func withoutHeld(rows []core.Row) []core.Row {
 }
 
 // addRow puts a row into its part. A row without a part is judged with others of its kind.
-func (l *look) addRow(r core.Row) error {
+func (l *look) addRow(r core.Row) error { return l.addRowWithFooters(r, 0) }
+
+func (l *look) addRowWithFooters(r core.Row, footers int64) error {
 	l.standing.countRow(r.Key)
 	l.noteWrongDate(r.Key)
-	part, ok := partOfRow(r)
-	if ok {
-		return l.put(part, &finding{kind: findingRow, row: r})
+	if o, ok := ownerOfRow(r); ok {
+		return l.put(o, &finding{kind: findingRow, row: r, footers: footers})
 	}
 	if r.Key == keys.GenerationKey || strings.HasPrefix(r.Key, "gone/") || strings.HasPrefix(r.Key, "star/") || strings.HasPrefix(r.Key, "mint/") || strings.HasPrefix(r.Key, "restore/") {
 		l.shared = append(l.shared, r)
@@ -200,37 +213,41 @@ func (l *look) noteWrongDate(key string) {
 	}
 }
 
-// addRef puts a ref into the part of its stream. A ref that names slots goes into the part of
-// their chain as well, as a guest, with the stream's descriptor and watermark.
+// addRef puts a ref into the part of its stream. Its live spans go to their slots as well.
 func (l *look) addRef(r core.Row) error {
-	if err := l.addRow(r); err != nil {
+	id, last, badKey := keys.ParseRef(r.Key)
+	ref, badValue := format.DecodeRef(r.Val)
+	var footers int64
+	for i := range ref.Entries {
+		footers += min(ref.Entries[i].Footer.Len, l.c.judgedTogether()) // No sum overflows, whatever the row says.
+	}
+	if err := l.addRowWithFooters(r, footers); err != nil || badKey != nil {
 		return err
 	}
-	id, _, err := keys.ParseRef(r.Key)
-	if err != nil {
-		return nil
-	}
 	if text := r.Key[len("ref/") : len("ref/")+16]; text != l.stream.id {
-		l.stream.id = text
-		if l.stream.descriptor, err = l.descriptors.rowOfKey(l, keys.Stream(id)); err != nil {
-			return err
-		}
-		if l.stream.watermark, err = l.watermarks.rowOfKey(l, keys.Trim(id)); err != nil {
+		if err := l.beginStream(id, text); err != nil {
 			return err
 		}
 	}
-	row, err := format.DecodeRef(r.Val)
-	if err != nil || row.Kind != format.SpanRow {
+	// The judge of the stream reports a row that is damaged, or does not fit its key.
+	intact := badValue == nil && ref.Kind == format.SpanRow && ref.End == last+1 && ref.Spans[0].Chunk.Stream == id
+	if !intact || !l.stream.live {
 		return nil
 	}
-	for _, g := range []core.Row{l.stream.descriptor, l.stream.watermark, r} {
-		if g.Rev != 0 {
-			if err := l.put(partOfChain(row.Star, row.Epoch), &finding{kind: findingGuest, row: g}); err != nil {
-				return err
-			}
-		}
+	return l.addSpans(r.Version, ref)
+}
+
+// beginStream reads the descriptor and the watermark of the stream whose refs come next.
+func (l *look) beginStream(id uint64, text string) error {
+	descriptor, err := l.descriptors.rowOfKey(l, keys.Stream(id))
+	if err != nil {
+		return err
 	}
-	return nil
+	trim, err := l.watermarks.rowOfKey(l, keys.Trim(id))
+	stream, noStream := format.DecodeStream(descriptor.Val)
+	watermark, noWatermark := format.DecodeNumber(trim.Val)
+	l.stream = streamRows{text, noStream == nil && !stream.Deleted && (noWatermark == nil || trim.Rev == 0), watermark}
+	return err
 }
 
 // column is the rows of one kind, of which each stream has one. They are read in step with the

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -18,90 +19,116 @@ const (
 	lookParts = 512
 )
 
-// judgedTogether is how many bytes of findings are judged together. With footers, and what
-// a judge makes of them, they need fifteen times as much memory.
-func judgedTogether() int64 { return sizes.Limit[int64](4<<20, 1<<10) }
-
-// partOfStream is the part of everything that belongs to a stream.
-func partOfStream(id uint64) int { return keys.ShardOfStream(id, lookParts) }
-
-// partOfChain is the part of everything that belongs to one epoch of a star's chain.
-func partOfChain(star string, epoch uint64) int {
-	return lookParts + keys.ShardOfChain(star, epoch, lookParts)
+// judgedTogether is the weight of the findings that are judged together. With footers, and what
+// a judge makes of them, they need up to fifteen times as many bytes of memory.
+func (c *Cluster) judgedTogether() int64 {
+	return cmp.Or(c.Together, sizes.Limit[int64](4<<20, 1<<10))
 }
 
-// partOfObject is the part of an object. One whose key is not Nova's belongs to the first part.
-func partOfObject(key string) int {
+// owner is the stream or the chain to which a row or an object belongs.
+type owner struct {
+	isChain bool
+	chain   chainID
+	unit    uint64 // the stream; or the slot, if the thing is a slot or a span
+}
+
+// chainID is one epoch of a star's chain.
+type chainID struct {
+	star  string
+	epoch uint64
+}
+
+func ownerInChain(star string, epoch, slot uint64) owner {
+	return owner{isChain: true, chain: chainID{star, epoch}, unit: slot}
+}
+
+func (o owner) part() int {
+	if o.isChain {
+		return lookParts + keys.ShardOfChain(o.chain.star, o.chain.epoch, lookParts)
+	}
+	return keys.ShardOfStream(o.unit, lookParts)
+}
+
+// ownerOfObject is the owner of an object. One whose key is not Nova's belongs to stream 0.
+func ownerOfObject(key string) owner {
 	if strings.HasPrefix(key, "chain/") {
-		if star, epoch, _, err := keys.ParseSlot(key); err == nil {
-			return partOfChain(star, epoch)
+		if star, epoch, slot, err := keys.ParseSlot(key); err == nil {
+			return ownerInChain(star, epoch, slot)
 		}
 	} else if at, err := keys.ParseSettled(key); err == nil {
-		return partOfStream(at.Stream)
+		return owner{unit: at.Stream}
 	}
-	return 0
+	return owner{}
 }
 
-// partOfRow is the part of a row. A row that belongs to no stream and no chain has none.
-func partOfRow(r core.Row) (part int, ok bool) {
+// ownerOfRow is the owner of a row. A row that belongs to no stream and no chain has none.
+func ownerOfRow(r core.Row) (o owner, ok bool) {
 	key := r.Key
 	head, _, _ := strings.Cut(key, "/")
-	var id, epoch uint64
-	var star string
 	var err error
 	switch head {
 	case "stream":
-		id, err = keys.ParseStream(key)
+		o.unit, err = keys.ParseStream(key)
 	case "trim":
-		id, err = keys.ParseTrim(key)
+		o.unit, err = keys.ParseTrim(key)
 	case "writer":
-		id, err = keys.ParseWriter(key)
+		o.unit, err = keys.ParseWriter(key)
 	case "producer":
-		id, err = keys.ParseProducer(key)
+		o.unit, err = keys.ParseProducer(key)
 	case "name": // it leads to the stream
 		if _, _, err = keys.ParseName(key); err == nil {
 			var name format.Name
 			name, err = format.DecodeName(r.Val)
-			id = name.ID
+			o.unit = name.ID
 		}
 	case "ref":
-		id, _, err = keys.ParseRef(key)
+		o.unit, _, err = keys.ParseRef(key)
 	case "chain":
-		star, epoch, _, err = keys.ParseChain(key)
-		return partOfChain(star, epoch), err == nil
-	case "park":
-		if _, key, err = keys.ParsePark(key); err != nil {
-			return 0, false
-		}
-		return partOfMarker(key)
-	case "due", "sched":
-		return partOfMarker(key)
+		o.isChain = true
+		o.chain.star, o.chain.epoch, _, err = keys.ParseChain(key)
+	case "due", "sched", "park":
+		return ownerOfMarker(key)
 	default:
-		return 0, false
+		return o, false
 	}
-	return partOfStream(id), err == nil
+	return o, err == nil
 }
 
-// partOfMarker is the part of what a marker leads to.
-func partOfMarker(key string) (part int, ok bool) {
-	d, err := keys.ParseDue(key)
+// parseMarker parses the key of a marker, of its schedule row, or of the row that parks it.
+func parseMarker(key string) (d keys.Due, parked bool, err error) {
+	if parked = strings.HasPrefix(key, "park/"); parked {
+		if _, key, err = keys.ParsePark(key); err != nil {
+			return d, parked, err
+		}
+	}
+	d, err = keys.ParseDue(key)
+	return d, parked, err
+}
+
+// ownerOfMarker is the owner of what a marker leads to.
+func ownerOfMarker(key string) (o owner, ok bool) {
+	d, _, err := parseMarker(key)
 	if err != nil {
-		return 0, false
+		return o, false
 	}
 	switch d.Queue {
 	case keys.Settle, keys.TrimCheck, keys.Denorm:
-		return partOfChain(d.Star, d.Epoch), true
+		return ownerInChain(d.Star, d.Epoch, 0), true
 	case keys.Teardown, keys.Retention:
-		return partOfStream(d.Stream), true
+		return owner{unit: d.Stream}, true
 	}
 	at, err := keys.ParseSettled(d.Object)
-	return partOfStream(at.Stream), err == nil
+	return owner{unit: at.Stream}, err == nil
 }
 
 // judgeAll judges part after part, as many together as are small enough. A small cluster is
 // judged as a whole.
 func (l *look) judgeAll() error {
-	if l.parts.bytes <= cmp.Or(l.c.Together, judgedTogether()) && !l.options.Position.anyPassed() {
+	var total int64
+	for _, weight := range l.weights {
+		total += weight
+	}
+	if total <= l.c.judgedTogether() && !l.options.Position.anyPassed() {
 		return l.judgeParts(0, 2*lookParts, law.Whole)
 	}
 	for _, scope := range []law.Scope{law.Streams, law.Chains} {
@@ -110,12 +137,12 @@ func (l *look) judgeAll() error {
 			from, end = lookParts, 2*lookParts
 		}
 		for from < end {
-			to, bytes := from+1, l.parts.parts[from].bytes
-			for to < end && bytes+l.parts.parts[to].bytes <= cmp.Or(l.c.Together, judgedTogether()) {
-				bytes += l.parts.parts[to].bytes
+			to, weight := from+1, l.weights[from]
+			for to < end && weight+l.weights[to] <= l.c.judgedTogether() {
+				weight += l.weights[to]
 				to++
 			}
-			if bytes > 0 {
+			if weight > 0 {
 				if err := l.judgeParts(from, to, scope); err != nil {
 					return err
 				}
@@ -126,61 +153,98 @@ func (l *look) judgeAll() error {
 	return l.ctx.Err()
 }
 
-// judgeParts judges the parts [from, to) together, and forgets them.
-func (l *look) judgeParts(from, to int, scope law.Scope) error {
+// judgeParts judges the parts [from, to), and forgets them.
+func (l *look) judgeParts(from, to int, scope law.Scope) (err error) {
 	before := len(l.found.hashes)
-	var s law.Snapshot
-	var guests []core.Row
-	seen := map[core.Obj]bool{}
-	for p := from; p < to; p++ {
-		err := l.parts.eachFinding(p, func(f *finding) {
-			switch f.kind {
-			case findingRow:
-				s.Rows = append(s.Rows, f.row)
-			case findingGuest:
-				guests = append(guests, f.row)
-			case findingUpload:
-				s.Uploads = append(s.Uploads, f.upload)
-			case findingObject:
-				if o := (core.Obj{Store: f.object.Store, Key: f.object.Key}); !seen[o] {
-					seen[o] = true
-					s.Objects = append(s.Objects, f.object)
-				}
-			}
-		})
-		if err != nil {
+	var unwatched []core.Obj
+	judgeGroup := func(group []*finding) error {
+		s := snapshotOf(group)
+		if err := l.readObjects(&s); err != nil {
 			return err
 		}
-		l.parts.dropPart(p)
+		unwatched = append(unwatched, l.addVerdict(l.judge(&s, scope, nil))...)
+		return nil
 	}
-	clear(seen)
-	// In the order of their keys, the chunks of an object are one read.
-	slices.SortFunc(s.Rows, func(a, b core.Row) int { return strings.Compare(a.Key, b.Key) })
-	var err error
-	if scope == law.Chains {
-		err = l.judgeSpans(&s, guests)
-	} else {
-		err = l.c.readTails(l.ctx, &s)
+	var parts []int
+	for part := from; part < to; part++ {
+		parts = append(parts, part)
 	}
-	if err != nil {
-		return err
+	switch scope {
+	case law.Whole:
+		err = l.eachGroup(append(parts, l.slotParts(from, to)...), math.MaxInt64, judgeGroup)
+	case law.Streams:
+		err = l.eachGroup(parts, l.c.judgedTogether(), judgeGroup)
+	case law.Chains:
+		err = l.judgeChains(parts, l.slotParts(from, to))
 	}
-	for i := range s.Objects {
-		l.standing.Objects++
-		l.standing.Bytes += s.Objects[i].Size
-	}
-	unwatched := l.addVerdict(l.judge(&s, scope, nil))
 	switch {
-	case l.ctx.Err() != nil:
-		return l.ctx.Err()
-	case l.checksums.failed != nil:
-		return l.checksums.failed
+	case err != nil:
+		return err
 	case len(l.found.hashes) == before:
 		return l.options.Position.pass(from, to)
 	case l.last && l.c.Unwatched != nil:
 		return l.c.Unwatched(unwatched)
 	}
 	return nil
+}
+
+// eachGroup divides the findings of some parts of the spill into groups of about a weight, and has each
+// judged. It splits no unit. The last group may be empty.
+func (l *look) eachGroup(parts []int, most int64, judge func([]*finding) error) error {
+	var group []*finding
+	var weight int64
+	endGroup := func() error {
+		err := judge(group)
+		group, weight = nil, 0
+		return cmp.Or(err, l.ctx.Err(), l.checksums.failed)
+	}
+	for _, part := range parts {
+		all, err := l.parts.take(part)
+		if err != nil {
+			return err
+		}
+		slices.SortFunc(all, func(a, b *finding) int { return cmp.Compare(a.unit, b.unit) })
+		for i, f := range all {
+			if beginsUnit := i == 0 || f.unit != all[i-1].unit; beginsUnit && weight >= most {
+				if err := endGroup(); err != nil {
+					return err
+				}
+			}
+			group, weight = append(group, f), weight+f.weight()
+		}
+	}
+	return endGroup()
+}
+
+// snapshotOf returns the rows, objects and uploads among some findings.
+func snapshotOf(findings []*finding) (s law.Snapshot) {
+	seen := map[core.Obj]bool{}
+	for _, f := range findings {
+		switch f.kind {
+		case findingRow:
+			s.Rows = append(s.Rows, f.row)
+		case findingUpload:
+			s.Uploads = append(s.Uploads, f.upload)
+		case findingObject:
+			if o := (core.Obj{Store: f.object.Store, Key: f.object.Key}); !seen[o] {
+				seen[o] = true
+				s.Objects = append(s.Objects, f.object)
+			}
+		}
+	}
+	// In the order of their keys, the chunks of an object are one read.
+	slices.SortFunc(s.Rows, func(a, b core.Row) int { return strings.Compare(a.Key, b.Key) })
+	return s
+}
+
+// readObjects reads the tails of a snapshot's objects, and counts those that still exist.
+func (l *look) readObjects(s *law.Snapshot) error {
+	err := l.c.readTails(l.ctx, s)
+	for i := range s.Objects {
+		l.standing.Objects++
+		l.standing.Bytes += s.Objects[i].Size
+	}
+	return err
 }
 
 // judge judges a snapshot, and reads the bytes that its rows and its guests name.

@@ -10,8 +10,12 @@ import (
 	"nova/internal/sizes"
 )
 
-// spillBlock is how much of a part is held in memory before it goes to the file.
-const spillBlock = 8 << 10
+const (
+	// spillBlock is how much of a part is held in memory before it goes to the file.
+	spillBlock = 8 << 10
+	// spillMemory is how much all parts hold together. Beyond that, smaller blocks go to the file.
+	spillMemory = 32 << 20
+)
 
 // spill holds what a look finds, sorted into parts that are judged one after the other. The
 // last bytes of each part are in memory, all others in one file. The file is removed as soon
@@ -20,7 +24,7 @@ const spillBlock = 8 << 10
 type spill struct {
 	file    *os.File // nil: everything is in memory
 	fileEnd int64
-	bytes   int64 // of all parts
+	held    int // bytes of all tails
 	parts   []spillPart
 	line    []byte // the finding that was encoded last; kept for its memory
 }
@@ -29,7 +33,6 @@ type spill struct {
 type spillPart struct {
 	blocks []block // in the file
 	tail   []byte  // what follows them
-	bytes  int64
 }
 
 // block is bytes of the file.
@@ -38,22 +41,36 @@ type block struct {
 	length int
 }
 
-// finding is one thing that a look has found. Its kind says which of the other fields is set.
+// finding is one thing that a look has found. Its kind says whether row, object or upload is set.
 type finding struct {
-	kind   byte
-	row    core.Row
-	object law.Object // without its tail
-	upload law.Upload
+	kind    byte
+	unit    uint64 // its stream, or its slot. The findings of one unit are judged together.
+	footers int64  // about how many bytes of footers its judge must read
+	row     core.Row
+	object  law.Object // without its tail
+	upload  law.Upload
 }
 
 const (
 	findingRow    = 'r'
-	findingGuest  = 'g' // a row that another part has as well
+	findingSpan   = 's' // a span row with its own key, but with only one of its spans
 	findingObject = 'o'
 	findingUpload = 'u'
 )
 
+// weight is the finding's share of judgedTogether. A judge needs four times as much memory for a byte
+// of a row as for a byte of a footer.
+func (f *finding) weight() int64 {
+	return int64(len(f.row.Key)+len(f.row.Val)+len(f.object.Key)+len(f.upload.Key)) + f.footers/4
+}
+
 func newSpill(parts int) *spill { return &spill{parts: make([]spillPart, parts)} }
+
+// addPart returns the number of a new, empty part.
+func (s *spill) addPart() int {
+	s.parts = append(s.parts, spillPart{})
+	return len(s.parts) - 1
+}
 
 func (s *spill) close() {
 	if s.file != nil {
@@ -63,7 +80,7 @@ func (s *spill) close() {
 
 // putFinding adds a finding to a part. It fails only if the file does, mostly for want of space.
 func (s *spill) putFinding(part int, f *finding) error {
-	b := append(s.line[:0], f.kind)
+	b := binary.AppendVarint(binary.AppendVarint(append(s.line[:0], f.kind), int64(f.unit)), f.footers)
 	switch f.kind {
 	case findingObject:
 		b = appendText(appendText(b, string(f.object.Store)), f.object.Key)
@@ -77,12 +94,25 @@ func (s *spill) putFinding(part int, f *finding) error {
 	s.line = b
 	p := &s.parts[part]
 	p.tail = append(p.tail, b...)
-	p.bytes += int64(len(b))
-	s.bytes += int64(len(b))
-	if len(p.tail) < sizes.Limit(spillBlock, 256) {
-		return nil
+	s.held += len(b)
+	switch {
+	case len(p.tail) >= sizes.Limit(spillBlock, 256):
+		return s.flush(p)
+	case s.held >= sizes.Limit(spillMemory, 2<<10):
+		return s.flushAll()
 	}
-	return s.flush(p)
+	return nil
+}
+
+func (s *spill) flushAll() error {
+	for i := range s.parts {
+		if p := &s.parts[i]; len(p.tail) > 0 {
+			if err := s.flush(p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (s *spill) flush(p *spillPart) error {
@@ -102,31 +132,34 @@ func (s *spill) flush(p *spillPart) error {
 	}
 	p.blocks = append(p.blocks, block{s.fileEnd, len(p.tail)})
 	s.fileEnd += int64(len(p.tail))
-	p.tail = p.tail[:0]
+	s.held, p.tail = s.held-len(p.tail), nil
 	return nil
 }
 
-// eachFinding calls f for every finding of a part, in the order in which they were put.
-func (s *spill) eachFinding(part int, f func(*finding)) error {
-	p := &s.parts[part]
-	for _, b := range p.blocks {
-		buf := make([]byte, b.length)
-		if _, err := s.file.ReadAt(buf, b.offset); err != nil {
-			return fmt.Errorf("read back from a temporary file what did not fit into memory: %w", err)
+// take returns the findings of some parts, in the order in which each got them, and forgets them.
+func (s *spill) take(parts ...int) (all []*finding, _ error) {
+	for _, part := range parts {
+		p := s.parts[part]
+		s.held, s.parts[part] = s.held-len(p.tail), spillPart{}
+		for _, b := range p.blocks {
+			buf := make([]byte, b.length)
+			if _, err := s.file.ReadAt(buf, b.offset); err != nil {
+				return nil, fmt.Errorf("read back from a temporary file what did not fit into memory: %w", err)
+			}
+			all = appendFindings(all, string(buf))
 		}
-		eachFinding(string(buf), f)
+		all = appendFindings(all, string(p.tail))
 	}
-	eachFinding(string(p.tail), f)
-	return nil
+	return all, nil
 }
 
-// dropPart forgets a part that was judged.
-func (s *spill) dropPart(part int) { s.parts[part] = spillPart{} }
-
-func eachFinding(b string, f func(*finding)) {
+func appendFindings(all []*finding, b string) []*finding {
 	for b != "" {
-		x := finding{kind: b[0]}
-		b = b[1:]
+		x := &finding{kind: b[0]}
+		var unit int64
+		unit, b = cutNumber(b[1:])
+		x.unit = uint64(unit)
+		x.footers, b = cutNumber(b)
 		var store string
 		switch x.kind {
 		case findingObject:
@@ -144,8 +177,9 @@ func eachFinding(b string, f func(*finding)) {
 			x.row.Val, b = cutText(b)
 			x.row.Rev, b = cutNumber(b)
 		}
-		f(&x)
+		all = append(all, x)
 	}
+	return all
 }
 
 func appendText(b []byte, s string) []byte {

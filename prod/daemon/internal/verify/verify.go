@@ -28,7 +28,7 @@ type Cluster struct {
 	Stores   core.Stores
 	Identity format.Cluster
 	Now      func() core.Ms
-	Together int64 // bytes of what was found that are judged together; 0 is judgedTogether
+	Together int64 // weight of what is judged together; 0: see judgedTogether
 	// Unwatched, unless nil, gets the settled objects that nothing watches, and the keys of such uploads,
 	// some at a time. Those that a restore keeps for good are then among them.
 	Unwatched func([]core.Obj) error
@@ -109,10 +109,11 @@ const verifyLooks = 3
 // counts only when three looks in a row show it.
 //
 // Verify sorts what it finds into parts, by stream and by chain, and judges one part after
-// the other. A part that has passed is left out of later looks. So the memory that it needs is bounded
-// by a part, by the rows of the largest stream and chain (see lookParts), and by 16 bytes for each
-// breach. What does not fit goes to a temporary file: about 250 bytes for each object, and the rows
-// as they are.
+// the other, some streams or some slots at a time. A part that has passed is left out of later looks.
+// So the memory that it needs is bounded by the rows of a part (see lookParts), by the footers of the
+// largest stream, by the batch markers of the largest chain, and by 16 bytes for each breach. What does
+// not fit goes to a temporary file: about 250 bytes for each object, the rows as they are, and about 120
+// bytes for each span.
 func (c *Cluster) Verify(ctx context.Context, o Options) (Verdict, error) {
 	if o.Again <= 0 {
 		o.Again = 2 * time.Second
