@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"nova/core"
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/core/protocol"
 	"nova/internal/sizes"
 	"nova/prod/daemon/internal/verify"
 	"nova/prod/exec"
@@ -57,6 +57,7 @@ func (s *Scrubbed) Intact() bool {
 
 const (
 	scrubWidth  = 32      // objects that are read, or streams that are looked up, at the same time
+	scrubParts  = 8       // parts of backups that are read at the same time: each is held whole
 	scrubPlaces = 1 << 13 // places between two reports of progress
 )
 
@@ -104,6 +105,7 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 	budgets := verify.NewBudgets(o.BytesPerSecond, c.storeNames())
 	h, err := c.newHost("scrub", nil, c.Log, func(x *exec.Options) {
 		x.OnNote, x.Bytes, x.Requests = nil, budgets.Bytes, budgets.Requests
+		x.Stores = c.verifier().Objects
 	})
 	if err != nil {
 		return fmt.Errorf("scrub: %w", err)
@@ -203,16 +205,16 @@ func (s *scrub) flush(ctx context.Context) error {
 		return err
 	}
 	doubtful := make([]bool, len(b.pending))
-	var inspects core.Group[protocol.Inspect]
+	var checks core.Group[placeCheck]
 	if err := s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool {
-		return inspects.Run(t, len(b.pending), scrubWidth, func(i int, m *protocol.Inspect, t core.Turn) bool {
+		return checks.Run(t, len(b.pending), scrubWidth, func(i int, m *placeCheck, t core.Turn) bool {
 			p := &b.pending[i]
 			if s.intact.has(p.Replicas[0].Key) {
 				return true
 			}
-			v := m.Step(t, &p.Place, protocol.AllRecords())
-			doubtful[i] = v != core.Done || m.Bad != nil
-			return v != core.Working
+			ended, intact := m.step(t, &p.Place)
+			doubtful[i] = !intact
+			return ended
 		})
 	}); err != nil {
 		return err
@@ -273,8 +275,12 @@ func (s *scrub) admit(listed int, recorded bool, room *int64) bool {
 func (s *scrub) checkCopies(ctx context.Context, objects [][]core.Obj, needed func(key string) bool) error {
 	checks := make([]duty.CopyCheck, len(objects))
 	var group core.Group[struct{}]
+	width := scrubWidth
+	if slices.ContainsFunc(objects, func(o []core.Obj) bool { return strings.HasPrefix(o[0].Key, keys.PartsPrefix) }) {
+		width = scrubParts
+	}
 	if err := s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool {
-		return group.Run(t, len(objects), scrubWidth, func(i int, _ *struct{}, t core.Turn) bool {
+		return group.Run(t, len(objects), width, func(i int, _ *struct{}, t core.Turn) bool {
 			return checks[i].Step(t, &s.host.env, objects[i][0].Key, s.c.storesOf(objects[i]), true) != core.Working
 		})
 	}); err != nil {

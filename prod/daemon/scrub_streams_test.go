@@ -17,6 +17,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/backlog"
 	"nova/internal/testkit/tier"
 	"nova/prod/exec"
 )
@@ -123,9 +124,13 @@ func (c *slottedCluster) get(key string) core.Reply {
 	return core.Reply{Outcome: core.Absent}
 }
 
-// Do reads a tail, which is longer than any of the slots.
+// Do reads a range, or a tail, which is longer than any of the slots.
 func (c *slottedCluster) Do(_ context.Context, op core.Op, _ *exec.Body) (core.Reply, error) {
-	return c.get(op.Key), nil
+	reply := c.get(op.Key)
+	if op.Kind == core.KReadRange && reply.Outcome == core.OK {
+		reply.Val = reply.Val[op.Off : op.Off+op.Len]
+	}
+	return reply, nil
 }
 
 func (c *slottedCluster) Open(_ context.Context, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
@@ -254,6 +259,58 @@ func TestAScrubWithARateLooksUpOneStreamAtATime(t *testing.T) {
 		err := c.scrub(t, ScrubOptions{BytesPerSecond: 1 << 20}, &found)
 		if err != nil || found.Bytes != 40 || c.mostReads != 1 {
 			t.Errorf("%d bytes, with %d reads of rows at once: %v", found.Bytes, c.mostReads, err)
+		}
+	})
+}
+
+func backloggedCluster(b backlog.Backlog) *slottedCluster {
+	c := newSlottedCluster(0, 0, 1)
+	b.Basin, b.Stores, b.Shards = "b", []core.Store{vastStore}, 1
+	b.Rows(func(key, value string) { c.rows[key] = value })
+	c.sorted = slices.Sorted(maps.Keys(c.rows))
+	for slot := range b.Slots() {
+		key, content := b.Slot(slot)
+		c.slots[key] = content
+	}
+	for id := range b.Streams {
+		key, content := b.Object(id + 1)
+		c.slots[key] = content
+	}
+	return c
+}
+
+// A slot has appends of streams whose names are far apart. A run that resumes reads it again, but only once.
+func TestAScrubSendsTwoGETsForEachSlotAndObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const streams = 60
+		c := backloggedCluster(backlog.Backlog{Streams: streams, PerSlot: 10, Settled: 3, Batches: 12})
+		stopped := errors.New("stopped")
+		var found Scrubbed
+		stopEarly := func(at *Scrubbed) error {
+			if at.Streams > streams/4 {
+				return stopped
+			}
+			return nil
+		}
+		read := map[string]bool{}
+		for _, run := range []struct {
+			progress func(*Scrubbed) error
+			want     error
+		}{{stopEarly, stopped}, {nil, nil}} {
+			clear(c.reads)
+			if err := c.scrub(t, ScrubOptions{Progress: run.progress}, &found); !errors.Is(err, run.want) {
+				t.Fatal(err)
+			}
+			for key := range c.slots {
+				if n := c.reads[key]; n == 2 {
+					read[key] = true
+				} else if n != 0 {
+					t.Fatalf("%d GETs of %s, want one for its footer and one for its chunks", n, key)
+				}
+			}
+		}
+		if !found.Intact() || found.Streams != streams || len(read) != len(c.slots) {
+			t.Errorf("%d of %d objects were read: %+v", len(read), len(c.slots), found)
 		}
 	})
 }
