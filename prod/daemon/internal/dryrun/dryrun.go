@@ -6,12 +6,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math"
 	"sync"
 	"sync/atomic"
 
 	"nova/core"
-	"nova/internal/sizes"
+	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 )
 
@@ -62,8 +61,12 @@ func (h *Host) Err() error {
 // Close drops the rows.
 func (h *Host) Close() { _ = h.table.file.Close() } // There may be no file.
 
-// unlessFailed returns a reply, or Unknown from the first error on.
-func (h *Host) unlessFailed(r core.Reply, err error) (core.Reply, error) {
+// finish ends a request, and frees the memory that it has filled. It returns the reply, or Unknown from the
+// first error on.
+func (h *Host) finish(r core.Reply, err error) (core.Reply, error) {
+	if h.err == nil && err == nil {
+		err = h.table.spillIfFull()
+	}
 	if h.err == nil && err != nil {
 		h.err = fmt.Errorf("this command keeps the rows of a large cluster in a file: set TMPDIR to a directory with room: %w", err)
 	}
@@ -84,7 +87,7 @@ func (h *Host) Get(_ context.Context, keys []string) ([]core.Reply, error) {
 		if row.Rev == 0 {
 			reply.Outcome = core.Absent
 		}
-		replies[i], _ = h.unlessFailed(reply, err)
+		replies[i], _ = h.finish(reply, err)
 	}
 	return replies, h.err
 }
@@ -94,14 +97,14 @@ func (h *Host) Scan(_ context.Context, from, end string, limit int) (core.Reply,
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	rows, err := h.table.scan(from, end, limit)
-	return h.unlessFailed(core.Reply{Outcome: core.OK, Rev: h.rev, Rows: rows[:min(limit, len(rows))], More: len(rows) > limit}, err)
+	return h.finish(core.Reply{Outcome: core.OK, Rev: h.rev, Rows: rows[:min(limit, len(rows))], More: len(rows) > limit}, err)
 }
 
 // Txn applies a transaction; see exec.Metastore.
 func (h *Host) Txn(_ context.Context, writes []core.Write) (core.Reply, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.unlessFailed(h.commit(writes))
+	return h.finish(h.commit(writes))
 }
 
 func (h *Host) commit(writes []core.Write) (_ core.Reply, err error) {
@@ -128,10 +131,7 @@ func (h *Host) commit(writes []core.Write) (_ core.Reply, err error) {
 			return core.Reply{}, err
 		}
 	}
-	if h.table.rows.Len() >= sizes.Limit(rowsInMemory, 20) {
-		err = h.table.spill()
-	}
-	return core.Reply{Outcome: core.OK, Rev: h.rev}, err
+	return core.Reply{Outcome: core.OK, Rev: h.rev}, nil
 }
 
 // Session makes the rows an exec.Database, without leases or history.
@@ -143,9 +143,9 @@ func (h *Host) Rows(ctx context.Context, _ int64, from, end string, limit int) (
 }
 
 // Count counts rows; see exec.Database.
-func (h *Host) Count(ctx context.Context, from, end string) (int64, error) {
-	page, err := h.Scan(ctx, from, end, math.MaxInt)
-	return int64(len(page.Rows)), err
+func (h *Host) Count(ctx context.Context, from, end string) (n int64, _ error) {
+	_, err := scan.Rows(ctx, h, 0, from, end, func(core.Row) error { n++; return nil })
+	return n, err
 }
 
 type session struct{ *Host }

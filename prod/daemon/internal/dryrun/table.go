@@ -6,12 +6,14 @@ import (
 	"math"
 	"os"
 	"slices"
+	"sort"
 	"strings"
 
 	"k8s.io/utils/third_party/forked/golang/btree"
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/sizes"
 )
 
 const (
@@ -24,10 +26,10 @@ const (
 //
 // Invariant: a row is the version of its key with the highest revision, in memory or in any block.
 type table struct {
-	rows   *btree.BTree[core.Row]
-	blocks []block
-	file   *os.File // without a name; nil while the rows are few
-	size   int64
+	rows *btree.BTree[core.Row]
+	runs []run
+	file *os.File // without a name; nil while the rows are few
+	size int64
 }
 
 func newTable() table {
@@ -43,20 +45,68 @@ type block struct {
 	length      int
 }
 
-func (t *table) get(key string) (core.Row, error) {
-	err := t.load(key, key+"\x00")
-	row, _ := t.rows.Get(at(key))
-	return row, err
+// run is blocks that ascend and do not overlap, so a key is found by a binary search. The rows of a backup
+// fill one or two runs. Each later spill adds at most one.
+type run []block
+
+// search returns the index of the first block that does not end below a key.
+func (r run) search(key string) int {
+	if len(r) == 0 || r[len(r)-1].last < key {
+		return len(r)
+	}
+	return sort.Search(len(r), func(i int) bool { return r[i].last >= key })
 }
 
-// scan returns the first rows of a range, and one more than the limit if there are more.
-func (t *table) scan(from, end string, limit int) (rows []core.Row, err error) {
-	err = t.load(from, end)
-	t.rows.AscendRange(at(from), at(end), func(row core.Row) bool {
-		rows = append(rows, row)
-		return len(rows) <= limit
-	})
-	return rows, err
+// add puts a block into the first run that has room for its keys.
+func (t *table) add(b block) {
+	for n, r := range t.runs {
+		if i := r.search(b.first); i == len(r) || b.last < r[i].first {
+			t.runs[n] = slices.Insert(r, i, b)
+			return
+		}
+	}
+	t.runs = append(t.runs, run{b})
+}
+
+// lowest finds the block that begins first among those that overlap a range. Its run is nil if none does.
+func (t *table) lowest(from, end string) (in *run, index int) {
+	for n, r := range t.runs {
+		if i := r.search(from); i < len(r) && r[i].first < end {
+			in, index, end = &t.runs[n], i, r[i].first
+		}
+	}
+	return in, index
+}
+
+func (t *table) get(key string) (core.Row, error) {
+	rows, err := t.scan(key, key+"\x00", 1)
+	if len(rows) == 0 {
+		return core.Row{}, err
+	}
+	return rows[0], err
+}
+
+// scan returns the first rows of a range, and one more than the limit if there are more. It moves only
+// those blocks into memory that it needs for them.
+func (t *table) scan(from, end string, limit int) (rows []core.Row, _ error) {
+	for {
+		in, i := t.lowest(from, end)
+		known := end // No block has a row in [from, known).
+		if in != nil {
+			known = max(from, (*in)[i].first)
+		}
+		t.rows.AscendRange(at(from), at(known), func(row core.Row) bool {
+			rows = append(rows, row)
+			return len(rows) <= limit
+		})
+		if in == nil || len(rows) > limit {
+			return rows, nil
+		}
+		if err := t.load((*in)[i]); err != nil {
+			return nil, err
+		}
+		*in, from = slices.Delete(*in, i, i+1), known
+	}
 }
 
 func (t *table) delete(key string) error {
@@ -66,7 +116,9 @@ func (t *table) delete(key string) error {
 }
 
 func (t *table) deleteRange(from, end string) error {
-	t.blocks = slices.DeleteFunc(t.blocks, func(b block) bool { return from <= b.first && b.last < end })
+	for n, r := range t.runs {
+		t.runs[n] = slices.DeleteFunc(r, func(b block) bool { return from <= b.first && b.last < end })
+	}
 	rows, err := t.scan(from, end, math.MaxInt)
 	for _, row := range rows {
 		t.rows.Delete(row)
@@ -74,31 +126,27 @@ func (t *table) deleteRange(from, end string) error {
 	return err
 }
 
-// load moves all blocks that overlap a range into memory.
-func (t *table) load(from, end string) error {
-	for i := len(t.blocks) - 1; i >= 0; i-- {
-		b := &t.blocks[i]
-		if b.last < from || b.first >= end {
-			continue
+// load reads a block into memory.
+func (t *table) load(b block) error {
+	encoded := make([]byte, b.length)
+	_, unread := t.file.ReadAt(encoded, b.offset)
+	rows, damaged := format.DecodeRows(string(encoded))
+	if err := errors.Join(unread, damaged); err != nil {
+		return fmt.Errorf("read a temporary file: %w", err)
+	}
+	for _, row := range rows {
+		if old, _ := t.rows.Get(row); row.Rev > old.Rev {
+			t.rows.ReplaceOrInsert(row)
 		}
-		encoded := make([]byte, b.length)
-		_, unread := t.file.ReadAt(encoded, b.offset)
-		rows, damaged := format.DecodeRows(string(encoded))
-		if err := errors.Join(unread, damaged); err != nil {
-			return fmt.Errorf("read a temporary file: %w", err)
-		}
-		for _, row := range rows {
-			if old, _ := t.rows.Get(row); row.Rev > old.Rev {
-				t.rows.ReplaceOrInsert(row)
-			}
-		}
-		t.blocks = slices.Delete(t.blocks, i, i+1)
 	}
 	return nil
 }
 
-// spill moves all rows from memory to the file.
-func (t *table) spill() error {
+// spillIfFull moves all rows from memory to the file, if they are too many.
+func (t *table) spillIfFull() error {
+	if t.rows.Len() < sizes.Limit(rowsInMemory, 20) {
+		return nil
+	}
 	if t.file == nil {
 		file, err := os.CreateTemp("", "nova-restore-*")
 		if err != nil {
@@ -111,13 +159,13 @@ func (t *table) spill() error {
 	}
 	all := make([]core.Row, 0, t.rows.Len())
 	t.rows.Ascend(func(row core.Row) bool { all = append(all, row); return true })
-	for rows := range slices.Chunk(all, len(all)/spillBlocks+1) {
+	for rows := range slices.Chunk(all, len(all)/sizes.Limit(spillBlocks, 8)+1) {
 		n, err := t.file.WriteAt([]byte(format.EncodeRows(rows)), t.size)
 		if err != nil {
 			return err
 		}
 		// A key may share its memory with a whole part of the backup.
-		t.blocks = append(t.blocks, block{strings.Clone(rows[0].Key), strings.Clone(rows[len(rows)-1].Key), t.size, n})
+		t.add(block{strings.Clone(rows[0].Key), strings.Clone(rows[len(rows)-1].Key), t.size, n})
 		t.size += int64(n)
 	}
 	t.rows.Clear(false)

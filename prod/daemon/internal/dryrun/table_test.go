@@ -91,3 +91,53 @@ func TestManyRowsNeedATemporaryFile(t *testing.T) {
 		t.Errorf("without a directory: %s, %v", r.Outcome, h.Err())
 	}
 }
+
+// loaded returns a host with rows in many blocks. They are written nearly in order, as those of a backup are.
+func loaded(t *testing.T, rows int) *Host {
+	const perTxn = 20 // which fill the memory, while the limits are small
+	h := newHost(t)
+	for first := 0; first < rows; first += perTxn {
+		var writes []core.Write
+		for i := range perTxn {
+			writes = append(writes, core.Put(numbered(first+i+i%2*perTxn), "value"))
+		}
+		if _, err := h.Txn(t.Context(), writes); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return h
+}
+
+func numbered(i int) string { return fmt.Sprintf("%06d", i) }
+
+func TestAReadLooksAtFewBlocks(t *testing.T) {
+	defer sizes.Shrink()()
+	h := loaded(t, 4000)
+	if runs := len(h.table.runs); runs > 3 || len(h.table.runs[0]) < 200 {
+		t.Errorf("a read searches %d runs, of which the first has %d blocks", runs, len(h.table.runs[0]))
+	}
+}
+
+func TestReadsLeaveFewRowsInMemory(t *testing.T) {
+	defer sizes.Shrink()()
+	const rows, most = 4000, 40
+	h := loaded(t, rows)
+	size := h.table.size
+	page, err := h.Scan(t.Context(), "", "z", 3)
+	if err != nil || len(page.Rows) != 3 || !page.More || h.table.rows.Len() > most || h.table.size != size {
+		t.Errorf("%d rows are in memory after a page, and the file has grown by %d: %+v, %v", h.table.rows.Len(), h.table.size-size, page, err)
+	}
+	want, _ := h.Count(t.Context(), "", "z")
+	var found int64
+	for i := range 2 * rows {
+		if h.table.rows.Len() > most {
+			t.Fatalf("%d rows are in memory after %d reads", h.table.rows.Len(), i)
+		}
+		if replies, _ := h.Get(t.Context(), []string{numbered(i)}); replies[0].Outcome == core.OK {
+			found++
+		}
+	}
+	if found != want || found < rows/2 {
+		t.Errorf("%d rows are found, and %d are counted", found, want)
+	}
+}
