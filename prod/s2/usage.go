@@ -12,7 +12,7 @@ type BasinUsage struct {
 	LastHour    Traffic    `json:"last_hour"`
 	// Partial says that a star had more active basins than it counts by name, so LastHour may be too low.
 	Partial bool `json:"last_hour_partial"`
-	// Estimated says that sizes come from a sample of the streams.
+	// Estimated says that sizes come from only some rows of the metastore.
 	Estimated bool `json:"stored_bytes_estimated,omitempty"`
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"time"
+	"unique"
 
 	"nova/core"
 	"nova/core/format"
@@ -14,19 +15,24 @@ const (
 	// measuredStreams is up to how many streams all are measured. Of more, a sample is.
 	measuredStreams              = 100_000
 	sampleWindows, windowStreams = 256, 128
+	// measuredRefs is how many refs a measurement reads. The streams that are left then are estimated.
+	measuredRefs = 200_000
 	// A sample says little about a small basin. So basins of up to smallBasin streams are measured by
 	// their names, until that has taken smallBasinReads requests and rows. The next measurement goes on there.
 	smallBasin      = 500
 	smallBasinReads = 10_000
+	// smallBasinRefs bounds the refs of one such basin. With more, the sample's figure stays.
+	smallBasinRefs = 100_000
 )
 
 // Stored is the size of each basin that has a stream.
 type Stored struct {
 	At        time.Time // zero: nothing was measured
 	Bytes     map[string]int64
-	Estimated bool // from a sample, which may miss a basin
+	Estimated bool // from a sample, which may miss a basin; or some streams' refs were not read
 	Largest   Largest
-	rows      int // that were read
+	rows      int  // that were read
+	unsampled bool // no stream was left out
 
 	small  map[string]size // by basin, also from earlier measurements; immutable
 	resume string          // the key of the next basin to measure by its names; "": the first
@@ -44,7 +50,7 @@ func (s *Stored) Of(basin string) (bytes int64, known bool) {
 }
 
 func (s *Stored) sizeOf(basin string) size {
-	if bytes, found := s.Bytes[basin]; found || !s.Estimated {
+	if bytes, found := s.Bytes[basin]; found || !s.Estimated || s.unsampled {
 		return size{bytes, s.At}
 	}
 	return s.small[basin]
@@ -81,12 +87,13 @@ func measureAfter(ctx context.Context, meta Reader, last Stored) (Stored, error)
 		return m.Stored, err
 	}
 	if c.streams <= measuredStreams {
-		err = m.addWindow(ctx, allIDs)
+		m.unsampled = true
+		err = m.addWindow(ctx, allIDs, measuredRefs)
 		return m.Stored, err
 	}
 	m.Estimated = true
 	for _, w := range c.windows(sampleWindows, windowStreams) {
-		if err := m.addWindow(ctx, w); err != nil {
+		if err := m.addWindow(ctx, w, measuredRefs/sampleWindows); err != nil {
 			return m.Stored, err
 		}
 	}
@@ -111,31 +118,42 @@ func (m *measurement) read(ctx context.Context, from, end string, f func(core.Ro
 	return err
 }
 
-func (m *measurement) addWindow(ctx context.Context, w Window) error {
-	byBasin, byStream := map[string]*int64{}, map[uint64]*int64{}
+// addWindow measures the streams of a window by at most so many refs.
+func (m *measurement) addWindow(ctx context.Context, w Window, refs int) error {
+	var streams sizedStreams
 	err := m.read(ctx, keys.Stream(w.From), keys.Stream(w.End), func(r core.Row) bool {
 		if id, s, live := liveStream(r); live {
-			if byBasin[s.Bucket] == nil {
-				byBasin[s.Bucket] = new(int64)
-			}
-			byStream[id] = byBasin[s.Bucket]
-			m.streams[s.Bucket] += w.Share
+			streams = append(streams, sizedStream{id: id, basin: unique.Make(s.Bucket)})
 		}
 		return true
 	})
 	if err != nil {
 		return err
 	}
+	unread := w.End // the first stream whose refs are not all read
 	err = m.read(ctx, firstRef(w.From), firstRef(w.End), func(r core.Row) bool {
 		id, _, badKey := keys.ParseRef(r.Key)
-		if ref, err := format.DecodeRef(r.Val); err == nil && badKey == nil && byStream[id] != nil {
-			*byStream[id] += refBytes(&ref)
-			m.Largest.Add(id, &ref)
+		if refs--; refs < 0 && badKey == nil {
+			unread = id
+			return false
+		}
+		ref, err := format.DecodeRef(r.Val)
+		if s := streams.find(id); s != nil && err == nil && badKey == nil {
+			s.bytes, s.live = s.bytes+refBytes(&ref), s.live+liveBytes(&ref, 0)
 		}
 		return true
 	})
+	if err == nil && unread < w.End {
+		err = m.estimate(ctx, w, streams, unread)
+	}
+	byBasin := map[string]int64{}
+	for _, s := range streams {
+		byBasin[s.basin.Value()] += s.bytes
+		m.streams[s.basin.Value()] += w.Share
+		m.Largest.add(s.id, s.live)
+	}
 	for basin, sum := range byBasin {
-		m.Bytes[basin] += int64(float64(*sum) * w.Share)
+		m.Bytes[basin] += int64(float64(sum) * w.Share)
 	}
 	return err
 }
@@ -179,18 +197,20 @@ func (m *measurement) measureIfSmall(ctx context.Context, basin string) error {
 	if err != nil || len(ids) > smallBasin {
 		return err
 	}
-	m.Bytes[basin] = 0
+	var bytes int64
+	refs := smallBasinRefs
 	for _, id := range ids {
 		if err := m.read(ctx, firstRef(id), firstRef(id+1), func(r core.Row) bool {
 			if ref, err := format.DecodeRef(r.Val); err == nil {
-				m.Bytes[basin] += refBytes(&ref)
+				bytes += refBytes(&ref)
 			}
-			return true
-		}); err != nil {
+			refs--
+			return refs >= 0
+		}); err != nil || refs < 0 {
 			return err
 		}
 	}
-	m.small[basin] = size{m.Bytes[basin], m.At}
+	m.Bytes[basin], m.small[basin] = bytes, size{bytes, m.At}
 	return nil
 }
 

@@ -108,11 +108,13 @@ type Largest struct {
 }
 
 // Add counts a ref of a stream.
-func (l *Largest) Add(stream uint64, ref *format.Ref) {
+func (l *Largest) Add(stream uint64, ref *format.Ref) { l.add(stream, liveBytes(ref, 0)) }
+
+func (l *Largest) add(stream uint64, bytes int64) {
 	if stream != l.last.id {
 		l.kept, l.last = withSize(l.kept, l.last), StreamSize{id: stream}
 	}
-	l.last.Bytes += liveBytes(ref, 0)
+	l.last.Bytes += bytes
 }
 
 func withSize(sorted []StreamSize, s StreamSize) []StreamSize {
