@@ -29,7 +29,7 @@ spec:
           startupProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 2, failureThreshold: 45}
           livenessProbe: {httpGet: {path: /healthz, port: metrics}, timeoutSeconds: 5}
           readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 5, timeoutSeconds: 5}
-          resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 1Gi}}
+          resources: {requests: {cpu: 500m, memory: 1Gi, ephemeral-storage: 3Gi}, limits: {memory: 1Gi}}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
       volumes:

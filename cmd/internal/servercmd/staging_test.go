@@ -1,0 +1,31 @@
+package servercmd
+
+import (
+	"io/fs"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"nova/prod/daemon"
+)
+
+func TestTheStagingFileFitsTheFreeSpace(t *testing.T) {
+	for _, c := range []struct {
+		askedMiB, freeMiB, wantMiB int64
+		err                        error
+	}{
+		{askedMiB: 2048, freeMiB: 3072, wantMiB: 2048},
+		{askedMiB: 2304, freeMiB: 3072, wantMiB: 2304},
+		{askedMiB: 2305, freeMiB: 3072, wantMiB: 2304},
+		{askedMiB: 2048, freeMiB: 0, wantMiB: 1},
+		{askedMiB: 0, freeMiB: 0, wantMiB: 0},
+		{askedMiB: 2048, err: fs.ErrNotExist, wantMiB: 2048},
+	} {
+		var log strings.Builder
+		cfg := daemon.AuditorConfig{StagingDir: "/staging", StagingBytes: c.askedMiB << 20}
+		fitStaging(&cfg, func(string) (int64, error) { return c.freeMiB << 20, c.err }, slog.New(slog.NewTextHandler(&log, nil)))
+		if warned := strings.Contains(log.String(), "dir=/staging"); cfg.StagingBytes != c.wantMiB<<20 || warned != (c.wantMiB < c.askedMiB) {
+			t.Errorf("%+v: the file has %d MiB, and the log says %q", c, cfg.StagingBytes>>20, &log)
+		}
+	}
+}
