@@ -177,21 +177,25 @@ func (c *populated) await(what string, done func() bool) {
 	poll.Within(45*time.Minute).Until(c.b, what, done)
 }
 
+// timed runs a command, and reports its time and memory.
+func (c *populated) timed(args ...string) (mib float64, _ fleet.Requests) {
+	cmd, requests := c.CountedCommand(c.nova, args...)
+	began := time.Now()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		c.b.Fatalf("nova %s: %v\n%s", args, err, out)
+	}
+	used := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	c.report("nova %s took %.1f s, %.1f s of processor and %.0f MiB",
+		strings.Join(args, " "), time.Since(began).Seconds(), used.Seconds(), peakMiB(cmd.ProcessState))
+	return peakMiB(cmd.ProcessState), requests()
+}
+
 // restore backs the cluster up, drops its schema, and restores it.
 func (c *populated) restore() {
-	timed := func(args ...string) {
-		cmd, began := c.Command(c.nova, args...), time.Now()
-		if out, err := cmd.CombinedOutput(); err != nil {
-			c.b.Fatalf("nova %s: %v\n%s", args, err, out)
-		}
-		used := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
-		c.report("nova %s took %.1f s, %.1f s of processor and %.0f MiB",
-			strings.Join(args, " "), time.Since(began).Seconds(), used.Seconds(), peakMiB(cmd.ProcessState))
-	}
-	timed("backup", "now")
+	c.timed("backup", "now")
 	c.Postgres.SQL("DROP SCHEMA nova CASCADE")
-	timed("restore", "--dry-run")
-	timed("restore", "--force")
+	c.timed("restore", "--dry-run")
+	c.timed("restore", "--force")
 	c.report("of that, the restore waited %d s for old requests", core.SpecDials().RequestLife/1000)
 	if n := c.Rows("stream/"); n != int64(c.streams) {
 		c.b.Errorf("%d streams were restored", n)

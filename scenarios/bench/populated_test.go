@@ -52,7 +52,7 @@ func populate(b *testing.B, nova novabin.Binary, postgres bool, streams uint64) 
 
 	began := time.Now()
 	if postgres {
-		c.copyInto(b, c.Postgres)
+		copyInto(b, c.Postgres, c.rows)
 		c.report("loaded in %.1f s; the database has %s", time.Since(began).Seconds(), c.Postgres.SQL("SELECT pg_size_pretty(pg_database_size('nova'))"))
 	} else {
 		c.putInto(b, meta)

@@ -116,8 +116,8 @@ func (p population) putInto(b *testing.B, meta exec.Metastore) {
 	check(b, writers.Wait())
 }
 
-// copyInto loads the rows by one binary COPY, at revision 1.
-func (p population) copyInto(b *testing.B, server *pgtest.Server) {
+// copyInto loads some rows by one binary COPY, at revision 1.
+func copyInto(b *testing.B, server *pgtest.Server, each func(put func(key, value string))) {
 	conn, err := pgconn.Connect(b.Context(), server.URL())
 	check(b, err)
 	defer func() { _ = conn.Close(b.Context()) }()
@@ -128,7 +128,7 @@ func (p population) copyInto(b *testing.B, server *pgtest.Server) {
 		const header, revision, trailer = "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00", "\x00\x00\x00\x00\x00\x00\x00\x01", "\xff\xff"
 		out := bufio.NewWriterSize(pipe, 1<<16) // Flush returns the first error of any write.
 		_, _ = out.WriteString(header)
-		p.rows(func(key, value string) {
+		each(func(key, value string) {
 			fields := [...]string{revision, key, value}
 			row := binary.BigEndian.AppendUint16(out.AvailableBuffer(), uint16(len(fields)))
 			for _, field := range fields {

@@ -42,7 +42,14 @@ func (f *Fleet) Objects(pattern string) []string {
 
 // Command prepares a nova command that reaches S3 with the latency of a cloud.
 func (f *Fleet) Command(nova novabin.Binary, args ...string) *exec.Cmd {
-	return f.command(nova, f.startProxy().url, args)
+	cmd, _ := f.CountedCommand(nova, args...)
+	return cmd
+}
+
+// CountedCommand is Command, and also returns what tells the command's requests to S3 so far.
+func (f *Fleet) CountedCommand(nova novabin.Binary, args ...string) (*exec.Cmd, func() Requests) {
+	proxy := f.startProxy()
+	return f.command(nova, proxy.url, args), proxy.requests
 }
 
 // AwaitFailure waits for the process to exit with an error, and returns the end of its log.
