@@ -78,7 +78,7 @@ type Dials struct {
 	// Extensions of the specification (docs/internals/findings.md). Zero turns a threshold or a poll off, never a fix.
 	StagedBytes   int64 `json:",omitzero"` // slots that rewrites may count on finding in the fetch cache; an auditor's host sets it, and only then are markers ripened early
 	SpreadSlots   int   `json:",omitzero"` // a stream with records in this many slots is rewritten after the linger
-	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows
+	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows; a crossing in one leaves its quiet streams alone
 	TailFillFloor int64 `json:",omitzero"` // a tail-fill that copies more merges objects by their size
 	LateSweep     Ms    `json:",omitzero"` // how often an auditor looks for writes that landed after RequestLife; hosts set it
 	LateRows      int   `json:",omitzero"` // keys of settled objects that stay watched for such writes
@@ -95,6 +95,7 @@ type Dials struct {
 	ManySlots     int   `json:",omitzero"` // a rewrite that reads small chunks of this many slots first tries without their footers
 	KeepDropped   Ms    `json:",omitzero"` // intact slots above a cut stay this long after the chain was swept; hosts set it
 	KeptStreams   int   `json:",omitzero"` // a star drops no idle stream while it has no more than these
+	ErasureDelay  Ms    `json:",omitzero"` // --erasure-delay: how long a deletion may wait for a shared round of rewrites; zero: plan.BetweenRounds
 	// A new dial goes last: journals hold the dials by position.
 }
 
@@ -181,6 +182,8 @@ func (d *Dials) Check() error {
 		return fmt.Errorf("one of StagedBytes, SpreadSlots, DenseStreams, TailFillFloor and TrimBucket is negative: give 0 or more")
 	case d.StreamIdle < 0 || d.SlotsAhead < 0 || d.SlotsAhead > 1024:
 		return fmt.Errorf("streams are idle after %d ms, and %d slots are read ahead: give 0 or more, and at most 1024 slots", d.StreamIdle, d.SlotsAhead)
+	case d.ErasureDelay < 0:
+		return fmt.Errorf("ErasureDelay is %d ms: give 0 for the default, or more", d.ErasureDelay)
 	case d.AbsorbRate < 0 || d.ManySlots < 0:
 		return fmt.Errorf("AbsorbRate is %d and ManySlots %d: give 0 to turn either off", d.AbsorbRate, d.ManySlots)
 	case d.AbsorbRate > 0 && (d.AbsorbAtMost < 1 || d.BacklogBytes < 1 || d.BacklogSlots < 2 || d.BacklogSlots > maxBacklogSlots):

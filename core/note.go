@@ -98,7 +98,7 @@ const (
 	// Decommission.
 	NoteStarGone      // the irrevocable record was written; Key is the star
 	NoteStarRefused   // a star that was decommissioned tried to register; Key is the star
-	NoteDenormRipened // batch markers ripened by the force-drain
+	NoteDenormRipened // batch markers ripened by the force-drain or the survey, or as the first of a round; then Key is a plan.Cause
 	NoteMarkerMoot    // markers of chains that are settled and trimmed were resolved
 	NoteChainReaped   // chain records went
 	NotePrefixSwept   // objects that the sweep of a dead star's prefix deleted

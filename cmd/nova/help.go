@@ -33,7 +33,7 @@ var flagGroups = []struct{ heading, names string }{
 	{"Flags for restores", "restore|cluster|lost-bucket|accept-loss"},
 	{"Flags for monitoring", "metrics-listen|log-.*|journal.*|pprof|price-.*"},
 	{"Flags for speed, cost and memory", "memory-mib|append-linger|slot-.*|staging-.*|.*-per-second|fetch-cache-mib|nice"},
-	{"Flags for background work", "auditor-.*|(express-)?denorm-.*|backup-every|guard|local-dials"},
+	{"Flags for background work", "auditor-.*|(express-)?denorm-.*|erasure-delay|backup-every|guard|local-dials"},
 }
 
 // mainFlags are the flags of flagGroups that most users of a command need. Flags that match no group

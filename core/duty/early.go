@@ -30,8 +30,11 @@ type earlyRewrite struct {
 	from     string                     // where the next page of markers begins
 	chain    uint64                     // epoch of the last backlog
 	backlogs core.Results[plan.Backlog] // in the order of the markers
-	complete int                        // backlogs that need no checkpoint any more
+	complete int                        // backlogs that need no checkpoint and no footer any more
+	sample   footerSample               // of the next backlog
+	sampled  bool                       // that one needs no footer any more
 	chosen   []plan.Backlog             // left to ripen, from the first; immutable
+	cause    plan.Cause                 // of the first one's round, until that is noted
 	page     []core.Row                 // markers being ripened; immutable
 	ripens   core.Group[core.Call]
 }
@@ -95,7 +98,7 @@ func (d *earlyRewrite) Step(t core.Turn, e *core.Env) {
 				d.page, d.from, d.step = page.Rows, nextPage(page), earlyRipenMarkers
 			}
 		case earlyRipenMarkers:
-			if !d.ripens.Run(t, len(d.page), e.Dials.DrainWidth, func(i int, c *core.Call, t core.Turn) bool { return ripenEarly(c, t, e, d.page[i]) }) {
+			if !d.ripens.Run(t, len(d.page), e.Dials.DrainWidth, func(i int, c *core.Call, t core.Turn) bool { return d.ripen(c, t, e, d.page[i]) }) {
 				return
 			}
 			d.ripens, d.page = core.Group[core.Call]{}, nil
@@ -138,7 +141,7 @@ func (d *earlyRewrite) beginSurvey(now core.Ms, e *core.Env, auditors []core.Row
 // sum adds a page of markers to the backlogs. Each page postpones the next survey: a quiet
 // cluster has the markers of a whole day.
 func (d *earlyRewrite) sum(now core.Ms, e *core.Env, page *core.Reply) earlyStep {
-	d.surveyAt = min(d.surveyAt+e.Dials.PollEvery, now+e.Dials.Linger[core.Standard])
+	d.postpone(now, e, 1)
 	for _, row := range page.Rows {
 		key, marker, waits := waitingBatch(now, e, row)
 		if !waits {
@@ -156,11 +159,24 @@ func (d *earlyRewrite) sum(now core.Ms, e *core.Env, page *core.Reply) earlyStep
 	return earlyReadCheckpoints
 }
 
-// readCheckpoints counts the slots after each backlog's last batch, and reports whether it has finished. A
-// chain whose head cannot be read is judged without them.
+// postpone puts the next survey off by a poll for each of some requests, up to a linger from now.
+func (d *earlyRewrite) postpone(now core.Ms, e *core.Env, requests int) {
+	d.surveyAt = min(d.surveyAt+core.Ms(requests)*e.Dials.PollEvery, now+e.Dials.Linger[core.Standard])
+}
+
+// readCheckpoints adds to each backlog what its markers do not say, and reports whether it has finished: which of
+// its bytes are large chunks, the slots after its last batch, and whether its chain has ended. A chain is judged
+// without what cannot be read.
 func (d *earlyRewrite) readCheckpoints(t core.Turn, e *core.Env) bool {
-	for ; d.complete < d.backlogs.Len(); d.complete++ {
+	for ; d.complete < d.backlogs.Len(); d.complete, d.sampled = d.complete+1, false {
 		backlog := d.backlogs.At(d.complete)
+		if !d.sampled {
+			if !d.sample.run(t, e, backlog) {
+				return false
+			}
+			d.postpone(t.Now, e, d.sample.read)
+			d.sample, d.sampled = footerSample{}, true
+		}
 		if !backlog.NeedsCheckpoint(&e.Dials) {
 			continue
 		}
@@ -171,6 +187,7 @@ func (d *earlyRewrite) readCheckpoints(t core.Turn, e *core.Env) bool {
 		}
 		if v == core.Done {
 			backlog.PinUpTo(&e.Dials, head.Val.Checkpoint)
+			backlog.Ended = head.Val.State >= format.ChainSwept
 		}
 	}
 	return true
@@ -196,28 +213,29 @@ func (d *earlyRewrite) afterPage() []plan.Backlog {
 		return d.chosen[1:]
 	}
 	unfinished := d.chosen[0]
-	unfinished.From = d.from
+	unfinished.From, unfinished.Cause = d.from, d.cause
 	return append(slices.Clip(d.chosen[1:]), unfinished)
 }
 
 // ripenChains goes on with the first of these backlogs.
 func (d *earlyRewrite) ripenChains(chosen []plan.Backlog) earlyStep {
 	if len(chosen) == 0 {
-		d.chosen = nil
+		d.chosen, d.cause = nil, ""
 		return earlyWait
 	}
-	d.chosen, d.from = chosen, chosen[0].From
+	d.chosen, d.from, d.cause = chosen, chosen[0].From, chosen[0].Cause
 	return earlyReadMarkers
 }
 
-// ripenEarly ripens a batch marker that waits for its age cap, and reports whether it has finished.
-func ripenEarly(c *core.Call, t core.Turn, e *core.Env, row core.Row) bool {
+// ripen ripens a batch marker that waits for its age cap, and reports whether it has finished.
+func (d *earlyRewrite) ripen(c *core.Call, t core.Turn, e *core.Env, row core.Row) bool {
 	if _, _, waits := waitingBatch(t.Now, e, row); !waits && !c.Sent() {
 		return true
 	}
 	reply, answered := c.AwaitFunc(t, func() core.Op { return Ripen(t.Now, row) })
 	if answered && reply.Outcome == core.OK {
-		t.Note(core.NoteDenormRipened, 1)
+		t.NoteOf(core.NoteDenormRipened, 1, string(d.cause))
+		d.cause = ""
 	}
 	return answered
 }

@@ -29,7 +29,7 @@ func TestRoundsBeginWhenTheyAreDue(t *testing.T) {
 			})
 		}
 		var duty earlyRewrite
-		s.auditor = s.startProcess(func(t core.Turn, e *core.Env) bool { duty.Step(t, e); return false })
+		s.auditor = s.startProcess(noteCauses(&s.causes, func(t core.Turn, e *core.Env) bool { duty.Step(t, e); return false }))
 		for range drawOne(rt, "surveys", 8, 16) {
 			s.Now += 60_000 * drawOne[core.Ms](rt, "minutes", 5, 10, 25)
 			for _, c := range s.chains {
@@ -50,6 +50,7 @@ type surveyed struct {
 	rt        *rapid.T
 	auditor   *labProc
 	chains    []*surveyedChain
+	causes    []string // of the rounds of the last poll
 	cache     int64
 	burst     int // the most batches that a chain gets at once
 	space     core.Space
@@ -62,6 +63,7 @@ type surveyedChain struct {
 	epoch, checkpoint uint64
 	class             core.Class
 	chunks            int64 // in each slot
+	ended             bool
 	waiting           []format.BatchMarker
 }
 
@@ -72,6 +74,9 @@ func (s *surveyed) markerKey(c *surveyedChain, b *format.BatchMarker) string {
 // grow adds batches that wait, and slots that are already rewritten.
 func (s *surveyed) grow(c *surveyedChain) {
 	s.rewriteRipe(c)
+	if c.ended {
+		return
+	}
 	birth := s.Now - drawOne[core.Ms](s.rt, "age", 0, 1)
 	for range drawOne(s.rt, "batches", 1, 0, 0, s.burst) {
 		b := format.BatchMarker{Class: c.class, Birth: birth, Ready: birth + s.Dials.AgeCap[c.class]}
@@ -84,7 +89,12 @@ func (s *surveyed) grow(c *surveyedChain) {
 		c.waiting = append(c.waiting, b)
 	}
 	c.checkpoint += drawOne[uint64](s.rt, "rewritten slots", 0, 0, 32, 1023, 1024, 5000)
-	s.PutRow(keys.ChainHead(c.star, c.epoch), format.ChainHead{State: format.ChainOpen, Checkpoint: c.checkpoint}.Encode())
+	head := format.ChainHead{State: format.ChainOpen, Checkpoint: c.checkpoint}
+	c.ended = drawOne(s.rt, "the chain ends", false, false, false, false, false, false, false, true)
+	if c.ended {
+		head.State, head.Cut = format.ChainSwept, c.checkpoint
+	}
+	s.PutRow(keys.ChainHead(c.star, c.epoch), head.Encode())
 }
 
 // rewriteRipe removes a chain's ripe markers, as the settle rewrite would.
@@ -104,7 +114,7 @@ func (s *surveyed) rewriteRipe(c *surveyedChain) {
 // poll runs the auditor until it waits again, and may fail one request. It returns the epoch of each marker that is written.
 func (s *surveyed) poll() (ripened []uint64, failed bool) {
 	p, failAt := s.auditor, drawOne(s.rt, "the request that fails", -1, -1, -1, -1, -1, -1, 2, 3, 4, 5, 7)
-	p.Queue = []string{s.space.Encode()}
+	p.Queue, s.causes = []string{s.space.Encode()}, nil
 	for n := 0; n == 0 || p.Pending[0].Op.Kind != core.KWait; n++ {
 		if n > 10_000 {
 			s.rt.Fatal("a survey must end")
@@ -148,6 +158,9 @@ func (s *surveyed) survey() {
 		counts[epoch]++
 		s.leastUsed, s.hadFault = s.space.InUse, false
 	}
+	if len(s.causes) != len(counts) {
+		s.rt.Fatalf("each round must be noted once: the chains %v have the causes %q", counts, s.causes)
+	}
 	for _, c := range s.chains {
 		if s.rewriteRipe(c); counts[c.epoch] > 0 && len(c.waiting) > 0 {
 			s.rt.Fatalf("a round must take all waiting batches: chain %d keeps %d", c.epoch, len(c.waiting))
@@ -160,6 +173,7 @@ type chainCost struct {
 	epoch                          uint64
 	rows, rowBytes, spans          int64
 	lingered, fillsCache, pinsBulk bool
+	hasEnded                       bool
 }
 
 func (s *surveyed) costOf(c *surveyedChain, grown bool) chainCost {
@@ -187,6 +201,7 @@ func (s *surveyed) costOf(c *surveyedChain, grown bool) chainCost {
 	cost.lingered = age >= 5*60_000
 	cost.fillsCache = cost.lingered && cached >= s.cache*3/8
 	cost.pinsBulk = age >= 30*60_000 && kept >= (256+8*small)<<20
+	cost.hasEnded = age >= 30*60_000 && c.ended
 	return cost
 }
 
@@ -225,7 +240,7 @@ func (s *surveyed) judge(ripened []uint64, grown bool) (err error) {
 			later := sum(func(o chainCost) bool { return o.epoch >= c.epoch || !o.lingered })
 			rows = max(min(later.rows, stored), min(later.spans, s.space.SpanRows))
 		}
-		if due := c.pinsBulk || c.fillsCache || rowBytes >= share || (c.lingered && fillMemory(rows)); due != hasRound(c) {
+		if due := c.pinsBulk || c.hasEnded || c.fillsCache || rowBytes >= share || (c.lingered && fillMemory(rows)); due != hasRound(c) {
 			err = errors.Join(err, fmt.Errorf("a round must begin exactly when it is due: due is %v for chain %d of %+v, in %+v", due, c.epoch, costs, s.space))
 		}
 	}

@@ -33,7 +33,7 @@ import (
 //   - retentionShedEntries drops what lies below the point from the catalog row that straddles it:
 //     { stream@, ref@ ; +ref, +due/reap for each object that loses records }.
 //   - retentionComeBack ends the run for a current policy:
-//     { M@, stream@ ; −M, +M at the next expiry }.
+//     { M@, stream@ ; −M, +M at the next expiry }. Of span rows that is the expiry of a whole page.
 //   - retentionResolve ends any other: { M@ ; −M }. It also arms a trim's marker if a span row still
 //     has trimmed chunks (F23), or if M's policy was replaced, which may have left refs below the
 //     watermark.
@@ -73,6 +73,7 @@ type Retention struct {
 
 	trimmedSpans bool    // a span row stays, and some of its chunks are trimmed
 	spansNewest  core.Ms // the time of that row's last record
+	pageNewest   core.Ms // see newestSpan; 0: the first ref that stays is no span row
 	empty        emptyCheck
 	wake         wakeUp
 	idle         row[format.Writer] // of a stream whose marker may sleep; Rev 0: it may not
@@ -226,7 +227,7 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 }
 
 // findPoint raises the point over the expired records of a page of refs, and returns the
-// step that follows. No ref is decoded beyond the first that has not wholly expired.
+// step that follows. No ref need decode beyond the first that has not wholly expired.
 func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, core.Verdict) {
 	for i := range page.Rows {
 		ref, ok := d.decodeRef(page.Rows[i])
@@ -247,6 +248,7 @@ func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, cor
 			if d.trimmedSpans {
 				d.spansNewest = ref.Spans[len(ref.Spans)-1].Chunk.Newest
 			}
+			d.pageNewest = newestSpan(&ref.Ref, page.Rows[i:])
 			return retentionRaiseWatermark, core.Done
 		}
 	}
@@ -254,6 +256,19 @@ func (d *Retention) findPoint(page *core.Reply, byTrim bool) (retentionStep, cor
 		return retentionFindPoint, core.Done
 	}
 	return retentionRaiseWatermark, core.Done
+}
+
+// newestSpan returns the time of the last record in the first rows, as far as they are span rows of the same chain as
+// one ref. A rewrite normally makes one object of these, which expires only as a whole.
+func newestSpan(first *format.Ref, rows []core.Row) (newest core.Ms) {
+	for _, row := range rows {
+		ref, err := plan.DecodeRefRow(row)
+		if err != nil || !namesChain(&ref.Ref, first.Star, first.Epoch) {
+			break
+		}
+		newest = ref.Spans[len(ref.Spans)-1].Chunk.Newest
+	}
+	return newest
 }
 
 // afterTrim returns the marker that follows a trim's or that of a replaced policy, if any.
@@ -344,8 +359,8 @@ func (d *Retention) shed(now core.Ms, e *core.Env, id uint64, kept *format.Ref, 
 	return core.Txn(ws...)
 }
 
-// nextExpiry is when the first record that is left expires, or one policy from now if no ref
-// is left. If that is very far ahead, the marker comes back before.
+// nextExpiry is when the first object that is left expires, or the page of span rows, or one policy from now
+// if no ref is left. If that is very far ahead, the marker comes back before.
 func (d *Retention) nextExpiry(now core.Ms, dials *core.Dials) core.Ms {
 	maxAge := d.stream.Val.MaxAge
 	next := now + maxAge
@@ -354,6 +369,9 @@ func (d *Retention) nextExpiry(now core.Ms, dials *core.Dials) core.Ms {
 	}
 	if d.rest.Rev != 0 {
 		next = max(plan.NextExpiry(&d.rest.Ref, maxAge), now+1)
+	}
+	if len(d.rest.Spans) > 0 { // A quiet stream has a row for each append. Dropping one frees no slot, and reads hide it.
+		next = max(next, d.pageNewest+maxAge)
 	}
 	return min(next, now+dials.RetentionWait(next-now))
 }

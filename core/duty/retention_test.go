@@ -43,7 +43,7 @@ func retentionWorld(t *testing.T) *lab {
 // older ones
 // Spec RT7: Every pass drops the refs that are wholly below the first record to keep, and arms their
 // objects' reap-checks in the same transaction. While the metastore is full, refs to objects stay
-// Spec RT10: The next pass is due when the oldest remaining object or ref to slots expires. If there
+// Spec RT10: The next pass is due when the oldest remaining object or page of refs to slots expires. If there
 // is none, it is due after one age limit: sooner if the stream is to be deleted as empty, and later if
 // it stays empty, until an append wakes it. It is always due within 400 days
 // Spec C27: Retention run twice in a row: the second pass writes nothing but its own next marker.

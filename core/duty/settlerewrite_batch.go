@@ -1,6 +1,7 @@
 package duty
 
 import (
+	"math"
 	"slices"
 
 	"nova/core"
@@ -132,7 +133,8 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite, eras i
 // nameStreams lists the streams that are left to judge, and limits their windows.
 func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrite) {
 	all := b.namedStreams()
-	era.dense = era.dense || d.DenseStreams > 0 && len(all) >= d.DenseStreams
+	dense := d.DenseStreams > 0 && len(all) >= d.DenseStreams
+	era.dense = era.dense || dense
 	byLinger := b.limits.sizeTrigger > 0
 	if len(all) > 1 && d.StagedBytes > 0 {
 		b.limits.reach = b.stagedSlots(d)
@@ -140,8 +142,12 @@ func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrit
 	}
 	b.streams = slices.DeleteFunc(all, era.hasRewritten)
 	t.Note(core.NoteMemberCovered, int64(len(all)-len(b.streams)))
-	if byLinger && d.SpreadSlots > 0 && b.marker.Ready == plan.SpreadReady(d, &b.marker) {
-		b.keepSpreadChecks(d)
+	switch {
+	case !byLinger || d.SpreadSlots == 0:
+	case b.marker.Ready == plan.SpreadReady(d, &b.marker):
+		b.keepTriggered(d, math.MaxInt64)
+	case dense: // To ask each stream whether it has crossed would read the whole backlog.
+		b.keepTriggered(d, plan.LeastToCross(d))
 	}
 }
 
@@ -156,23 +162,26 @@ func (b *rewriteBatch) sharedLimits(eras int) windowLimits {
 	return limits
 }
 
-// keepSpreadChecks leaves all streams to the age cap but those that are checked in this batch.
-func (b *rewriteBatch) keepSpreadChecks(d *core.Dials) {
-	var checked []uint64
+// keepTriggered leaves all streams to the age cap but those whose spread is checked in this batch, and those
+// that have at least so many bytes in it.
+func (b *rewriteBatch) keepTriggered(d *core.Dials, leastBytes int64) {
+	bytes, checked := make([]int64, len(b.streams)), make([]bool, len(b.streams))
 	for c := range b.chunks {
-		if plan.ChecksSpread(d, &c) {
-			checked = append(checked, c.Stream)
+		if i, found := slices.BinarySearchFunc(b.streams, streamRange{id: c.Stream}, byStream); found {
+			bytes[i] += c.Len
+			checked[i] = checked[i] || plan.ChecksSpread(d, &c)
 		}
 	}
-	slices.Sort(checked)
-	n := len(b.streams)
-	b.streams = slices.DeleteFunc(b.streams, func(s streamRange) bool {
-		_, found := slices.BinarySearch(checked, s.id)
-		return !found
-	})
-	if len(b.streams) < n {
+	var kept []streamRange
+	for i, s := range b.streams {
+		if checked[i] || bytes[i] >= leastBytes {
+			kept = append(kept, s)
+		}
+	}
+	if len(kept) < len(b.streams) {
 		b.left = max(b.left, leftSmall)
 	}
+	b.streams = kept
 }
 
 // addPlan adds the results of a finished plan to those of the batch, and to the era's progress.

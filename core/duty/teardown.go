@@ -36,7 +36,8 @@ import (
 //     oldest marker, and only the walk that succeeds in that ripens the rest. Markers that are parked,
 //     or wait for missing or damaged slots, are not ripened, and keep the gate closed.
 //   - teardownComeBack ends the run if the gate is closed: { M@ ; −M, +M at now+GateRetry }. To wait
-//     for a round, M comes back once the deletion is as old as plan.BetweenRounds, or the age cap.
+//     for a round, M comes back once the deletion is as old as plan.ErasureDelay, plan.BetweenRounds
+//     or the age cap, whichever is least.
 //   - teardownFindRetention only reads: it searches for the marker of the stream's age policy.
 //   - teardownRetireRefs drops every ref, a few at a time:
 //     { stream@, each ref@ ; −each ref, +due/reap for each of their settled objects }.
@@ -263,13 +264,14 @@ func (d *Teardown) stepForChain() teardownStep {
 }
 
 // nextLook is when a gated walk comes back. The walks that share a round come back one by one, as
-// their streams were deleted. None waits beyond the age cap, at which the gate opens without a round.
+// their streams were deleted. None waits beyond the age cap, at which the gate opens without a round,
+// nor beyond plan.BetweenRounds: with a longer erasure delay, another cause usually begins the round.
 func (d *Teardown) nextLook(now core.Ms, e *core.Env) core.Ms {
 	retry := now + e.Dials.GateRetry
 	if !d.awaitsRound {
 		return retry
 	}
-	wait := min(plan.BetweenRounds(&e.Dials), slices.Max(e.Dials.AgeCap[:]))
+	wait := min(plan.ErasureDelay(&e.Dials), plan.BetweenRounds(&e.Dials), slices.Max(e.Dials.AgeCap[:]))
 	return max(retry, min(now, d.stream.Val.DeletedAt)+wait)
 }
 

@@ -15,7 +15,7 @@ import (
 //
 //  1. Read the oldest marker that closes the gate, and waits for no operator.
 //  2. Read the chain's cursors. A chain that holds Dials.SpreadSlots slots is busy.
-//  3. Wait, unless the last round is long ago. A metastore that needs room shortens that time.
+//  3. Wait, unless the last round is plan.ErasureDelay ago. A metastore that needs room shortens that time.
 //  4. Ripen the oldest marker. Of several teardowns, the one that succeeds ripens the others.
 type roundCheck struct {
 	task
@@ -25,6 +25,7 @@ type roundCheck struct {
 	birth        core.Ms // of the oldest marker
 	beingHandled bool    // that marker is ripe, or comes back after a failure
 	trimmed      uint64  // the chain's cursor
+	cause        plan.Cause
 
 	action gateAction // after Done
 }
@@ -47,7 +48,7 @@ const (
 	ripenWholeChain
 	passGate   // no marker closes it
 	awaitRetry // come back after Dials.GateRetry
-	awaitRound // come back once the deletion is as old as the time between rounds, or the age cap
+	awaitRound // come back once the deletion is as old as the erasure delay: see Teardown.nextLook
 )
 
 // Step finds the action.
@@ -85,8 +86,8 @@ func (c *roundCheck) Step(t core.Turn, e *core.Env, last *lastSlot) core.Verdict
 				return c.end(ripenToLastSlot)
 			case c.beingHandled:
 				return c.end(awaitRetry)
-			case c.isOlder(t.Now, e, plan.BetweenRounds(&e.Dials)):
-				c.step = roundBegin
+			case c.isOlder(t.Now, e, plan.ErasureDelay(&e.Dials)):
+				c.cause, c.step = plan.CauseDeletion, roundBegin
 			default:
 				c.step = roundTakeSpace
 			}
@@ -99,7 +100,7 @@ func (c *roundCheck) Step(t core.Turn, e *core.Env, last *lastSlot) core.Verdict
 			case !c.isOlder(t.Now, e, e.Dials.GateRetry):
 				return c.end(awaitRetry)
 			}
-			c.step = roundBegin
+			c.cause, c.step = plan.CauseQuota, roundBegin
 		case roundBegin:
 			if !c.call.Sent() && !Unripe(t.Now, c.oldest) {
 				return c.end(awaitRetry)
@@ -108,6 +109,7 @@ func (c *roundCheck) Step(t core.Turn, e *core.Env, last *lastSlot) core.Verdict
 			case core.Working:
 				return v
 			case core.Done:
+				t.NoteOf(core.NoteDenormRipened, 1, string(c.cause))
 				return c.end(ripenWholeChain)
 			default:
 				return c.end(awaitRetry)

@@ -1,9 +1,11 @@
 package duty
 
 import (
+	"slices"
 	"testing"
 
 	"nova/core"
+	"nova/internal/testkit/machinetest"
 )
 
 // Spec TD6.
@@ -16,5 +18,50 @@ func TestADeletionAwaitsARoundNoLongerThanTheAgeCap(t *testing.T) {
 		if got := d.nextLook(deleted, &e) - deleted; got != want {
 			t.Errorf("with an age cap of %d ms, the teardown waits %d ms, want %d", ageCap, got, want)
 		}
+	}
+}
+
+// With a delay beyond half an hour the teardown still comes back by then, so no auditor takes its marker for
+// the work of a wrong clock.
+func TestTheErasureDelayDecidesWhenADeletionBeginsARound(t *testing.T) {
+	const minute = 60_000
+	for delay, want := range map[core.Ms]struct{ sleep, round core.Ms }{
+		0: {30 * minute, 30 * minute}, 10 * minute: {10 * minute, 10 * minute}, 120 * minute: {30 * minute, 120 * minute},
+	} {
+		l := newLab(t)
+		l.Dials.ErasureDelay, l.Dials.SpreadSlots = delay, 2
+		l.mintChain("s", 1, core.Standard)
+		l.create(1, 0)
+		marker := l.addBatch("s", 1, false, []append1{{1, 1}}, []append1{{1, 1}}, []append1{{1, 1}})
+		d := Teardown{awaitsRound: true}
+		d.stream.Val.DeletedAt = l.Now
+		if got := d.nextLook(l.Now, &l.Env) - l.Now; got != want.sleep {
+			t.Errorf("with a delay of %d ms, the teardown sleeps for %d ms, want %d", delay, got, want.sleep)
+		}
+		l.Now += want.round - 1
+		for _, causes := range [][]string{nil, {"deletion"}} {
+			var check roundCheck
+			var noted []string
+			l.startProcess(noteCauses(&noted, func(t core.Turn, e *core.Env) bool {
+				return check.Step(t, e, &lastSlot{"s", 1, 2}) != core.Working
+			})).RunUntilWait()
+			if ripe := !Unripe(l.Now, l.Row(marker)); ripe != (causes != nil) || !slices.Equal(noted, causes) {
+				t.Errorf("with a delay of %d ms, ripe is %v and the causes are %q, want %q", delay, ripe, noted, causes)
+			}
+			l.Now++
+		}
+	}
+}
+
+// noteCauses returns a machine that also lists the cause of each round that it begins.
+func noteCauses(causes *[]string, step machinetest.Step) machinetest.Step {
+	return func(t core.Turn, e *core.Env) bool {
+		done := step(t, e)
+		for _, n := range t.Exchange.Notes {
+			if n.Kind == core.NoteDenormRipened && n.Key != "" {
+				*causes = append(*causes, n.Key)
+			}
+		}
+		return done
 	}
 }

@@ -87,8 +87,12 @@ type Backlog struct {
 	MostSpans  int64  // the same, if each span has a row of its own
 	Rows       int64  // span rows, of any number of spans; as often too many
 	Epoch      uint64 // of the chain
-	Staged     int64  // bytes that the slots of small chunks take in the fetch cache
+	Staged     int64  // bytes that the slots of small chunks take in the fetch cache; see SlotsToSample
 	Lingered   bool   // a batch is older than its linger
+	Ended      bool   // the chain gets no further batch; see NeedsCheckpoint
+	Cause      Cause  // ChooseEarly sets it
+
+	sample slotSample // of the slots in Staged
 
 	// Slots are deleted in order, so the first batch pins all later ones, even those that are rewritten.
 	old         bool   // a batch is older than mayPinFor
@@ -112,6 +116,9 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 		l.smallChunks += max(chunks-footer.Off/max(SmallChunk(d), 1), 0)
 		if chunks > 1 && footer.Off < chunks*SmallChunk(d) {
 			l.Staged += footer.Off + footer.Len + StagedOverhead
+			if footer.Off >= LargeChunk(d) {
+				l.sample.add(b.Slots[i].Slot, footer.Off)
+			}
 		}
 	}
 	// A marker does not say how many streams its batch has. If they are more than a star's rate
@@ -125,8 +132,8 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 	l.Rows += rows
 }
 
-// NeedsCheckpoint reports whether the slots after the last batch could get the backlog chosen. The caller
-// then gives the chain's checkpoint to PinUpTo.
+// NeedsCheckpoint reports whether the chain's head could get the backlog chosen. The caller then gives the
+// chain's checkpoint to PinUpTo, and sets Ended.
 func (l *Backlog) NeedsCheckpoint(d *core.Dials) bool { return l.old && !l.pinsBulk(d) }
 
 // PinUpTo counts the slots between the last batch and a later slot. No marker has their sizes any more,
@@ -143,6 +150,9 @@ func (l *Backlog) pinsBulk(d *core.Dials) bool {
 	return l.old && l.pinned >= (int64(d.Limit(leastPinned))+l.smallChunks)*d.SizeTrigger
 }
 
+// fillsCache reports whether the backlog would soon outgrow the fetch cache.
+func (l *Backlog) fillsCache(d *core.Dials) bool { return l.Lingered && l.Staged >= d.StagedBytes/4*3 }
+
 // Correct takes each span for a row, if the metastore has grown by a quarter of its quota since the
 // last round of rewrites.
 func (l *Backlog) Correct(s core.Space, growth int64) {
@@ -153,7 +163,8 @@ func (l *Backlog) Correct(s core.Space, growth int64) {
 
 // ChooseEarly returns the backlogs to rewrite before their age cap: the largest, until the rest
 // is within the span budget, those that would soon outgrow the fetch cache, those that pin many bytes
-// for few small chunks, and those of chooseForMemory.
+// for few small chunks, those of chains that have ended, and those of chooseForMemory. No object has new
+// records of two chains, so an ended chain would save no rewrite by waiting.
 func ChooseEarly(d *core.Dials, s core.Space, backlogs []Backlog) (chosen []Backlog) {
 	var spans int64
 	for i := range backlogs {
@@ -162,13 +173,21 @@ func ChooseEarly(d *core.Dials, s core.Space, backlogs []Backlog) (chosen []Back
 	var rest []Backlog
 	largestFirst := func(a, b Backlog) int { return cmp.Compare(b.Spans, a.Spans) }
 	for _, l := range slices.SortedStableFunc(slices.Values(backlogs), largestFirst) {
-		fillsCache := l.Lingered && l.Staged >= d.StagedBytes/4*3
-		if spans >= SpanBudget(s) || fillsCache || l.pinsBulk(d) {
-			chosen, spans = append(chosen, l), spans-l.Spans
-			s.SpanRows -= l.MostSpans
-		} else {
+		switch {
+		case spans >= SpanBudget(s):
+			l.Cause = CauseQuota
+		case l.fillsCache(d):
+			l.Cause = CauseStaging
+		case l.pinsBulk(d):
+			l.Cause = CauseBulk
+		case l.old && l.Ended:
+			l.Cause = CauseRestart
+		default:
 			rest = append(rest, l)
+			continue
 		}
+		chosen, spans = append(chosen, l), spans-l.Spans
+		s.SpanRows -= l.MostSpans
 	}
 	return append(chosen, chooseForMemory(s, rest)...)
 }
@@ -190,6 +209,7 @@ func chooseForMemory(s core.Space, backlogs []Backlog) (chosen []Backlog) {
 	rows = min(rows, s.InUse/spanBytes) // The spans of busy streams share rows, which no marker shows.
 	for _, l := range slices.SortedStableFunc(slices.Values(backlogs), func(a, b Backlog) int { return cmp.Compare(a.Epoch, b.Epoch) }) {
 		if max(rows, counted) >= RowBudget(s) && l.Lingered {
+			l.Cause = CauseMemory
 			chosen, rows, counted = append(chosen, l), rows-l.Rows, counted-l.MostSpans
 		}
 	}
@@ -206,9 +226,20 @@ func ChecksSpread(d *core.Dials, c *format.Chunk) bool {
 
 // SpreadReady is when a batch marker is ripe whose only crossing is a chunk that ChecksSpread.
 // The millisecond after the linger tells it from a marker in which a stream crossed the size
-// trigger, whose rewrite has to read the refs of every stream of the batch.
+// trigger, whose rewrite also has to read the refs of the streams that may have crossed.
 func SpreadReady(d *core.Dials, b *format.BatchMarker) core.Ms {
 	return Ready(d, b.Class, b.Birth, true) + 1
+}
+
+// LeastToCross is how many bytes a stream needs in a batch of many streams to be taken for one that has crossed the
+// size trigger: 8 KiB. A stream with less in each batch is spread long before it has enough for an object.
+func LeastToCross(d *core.Dials) int64 { return d.SizeTrigger / int64(2*max(d.SpreadSlots, 1)) }
+
+// MayRipenForReader reports whether a batch of so many chunks is small enough to be ripened because a client
+// reads one of its streams. That rewrites all its streams. The limit is 7,500, or 15 seconds of Dials.AbsorbRate.
+func MayRipenForReader(d *core.Dials, chunks int64) bool {
+	const seconds = 15
+	return chunks <= seconds*int64(cmp.Or(d.AbsorbRate, core.SpecDials().AbsorbRate))
 }
 
 // isSpread reports whether span rows name so many slots that they are slow to read, and lie

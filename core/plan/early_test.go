@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 
@@ -31,6 +32,24 @@ func TestChooseEarly(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+func TestARoundHasItsCause(t *testing.T) {
+	d := core.SpecDials()
+	d.StagedBytes = 4000
+	space := core.Space{InUse: 100 * spanBytes, Quota: 4 * 1000 * spanBytes, MostRows: 300}
+	for want, l := range map[Cause]Backlog{
+		CauseQuota: {Spans: 1000}, CauseMemory: {Rows: 100, Lingered: true}, CauseStaging: {Staged: 3000, Lingered: true},
+		CauseBulk: {old: true, pinned: 256 << 20}, CauseRestart: {old: true, Ended: true}, "": {Ended: true, Lingered: true},
+	} {
+		var got Cause
+		for _, chosen := range ChooseEarly(&d, space, []Backlog{l}) {
+			got = cmp.Or(chosen.Cause, "unnamed")
+		}
+		if got != want {
+			t.Errorf("%+v: the cause is %q, want %q", l, got, want)
 		}
 	}
 }

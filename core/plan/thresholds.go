@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"cmp"
+
 	"nova/core"
 	"nova/core/format"
 )
@@ -19,12 +21,16 @@ func scaled(d *core.Dials, usual core.Ms) core.Ms {
 	return usual * d.GateRetry / (5 * minute)
 }
 
-// BetweenRounds is the least time between two rounds of rewrites that deletions cause on a busy chain.
-// A round rewrites every stream of the chain, so steady deletions must share one.
+// BetweenRounds is the longest that a teardown sleeps while it waits for a round of rewrites. It is no dial,
+// because every auditor must know how far ahead another may date a marker.
 func BetweenRounds(d *core.Dials) core.Ms { return scaled(d, 30*minute) }
 
-// mayPinFor is how long a batch of small chunks may keep bulk slots from being deleted. Freeing them
-// also takes a round of rewrites.
+// ErasureDelay is the least time between two rounds of rewrites that deletions cause on a busy chain.
+// A round rewrites every stream of the chain, so steady deletions must share one.
+func ErasureDelay(d *core.Dials) core.Ms { return cmp.Or(d.ErasureDelay, BetweenRounds(d)) }
+
+// mayPinFor is how long a batch of small chunks may keep bulk slots, or those of an ended chain, from being
+// deleted. Freeing them also takes a round of rewrites.
 func mayPinFor(d *core.Dials) core.Ms { return scaled(d, 30*minute) }
 
 // IsOverdue reports whether a batch marker has been ripe for half the time between two rounds.

@@ -19,14 +19,15 @@ var ErrDials = errors.New("recorded by a build that has other dials")
 var dialNames = hashDialNames(allDials)
 
 // A journal of an earlier release has only the first dials. The others are zero, which turns them off.
-const format1Dials, format2Dials, format3Dials, release08Dials = 49, 59, 66, 67
+const format1Dials, format2Dials, format3Dials, release08Dials, release012Dials = 49, 59, 66, 67, 68
 
 var (
-	allDials           = reflect.TypeFor[core.Dials]().NumField()
-	format1DialNames   = hashDialNames(format1Dials)
-	format2DialNames   = hashDialNames(format2Dials)
-	format3DialNames   = hashDialNames(format3Dials)
-	release08DialNames = hashDialNames(release08Dials)
+	allDials            = reflect.TypeFor[core.Dials]().NumField()
+	format1DialNames    = hashDialNames(format1Dials)
+	format2DialNames    = hashDialNames(format2Dials)
+	format3DialNames    = hashDialNames(format3Dials)
+	release08DialNames  = hashDialNames(release08Dials)
+	release012DialNames = hashDialNames(release012Dials)
 )
 
 func hashDialNames(fields int) uint64 {
@@ -74,6 +75,8 @@ func (p *reader) dials(d *core.Dials) (known bool) {
 		fields = format3Dials
 	case names == release08DialNames:
 		fields = release08Dials
+	case names == release012DialNames:
+		fields = release012Dials
 	case names != dialNames:
 		return false
 	}

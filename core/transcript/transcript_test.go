@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/plain"
+	"nova/core/wire"
 )
 
 // fill sets every field to something that is not zero, and says how many there are.
@@ -257,4 +258,18 @@ func FuzzScan(f *testing.F) {
 			t.Errorf("%q is read as %q: %v", s[:at], back, err)
 		}
 	})
+}
+
+func TestAJournalOfRelease012HasNoErasureDelay(t *testing.T) {
+	const names = 0xb34157a436d9b2bc // as that release wrote them
+	want := core.SpecDials()
+	var numbers, old writer
+	eachDial(&want, release012Dials, func(v reflect.Value) { numbers.Int(v.Int()) })
+	old.Uint(names)
+	old.Text(string(numbers.Writer))
+	var got core.Dials
+	p := reader{wire.Reader{Rest: string(old.Writer)}}
+	if !p.dials(&got) || p.Bad || got != want {
+		t.Errorf("the dials are %+v", got)
+	}
 }

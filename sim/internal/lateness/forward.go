@@ -87,8 +87,8 @@ func (s *survey) debtOf(first *keys.Due, markers []core.Row) debt {
 	if err != nil {
 		return debt{}
 	}
-	var rows, cached, kept, smallChunks int64
-	var lingered, old bool
+	var rows, cached, cachedIfSmall, kept, smallChunks int64
+	var lingered, old, mixed bool
 	state, unmarked := head.Rev, int64(cursors.Checkpoint)-int64(first.Slot)
 	for _, row := range markers {
 		m, err := format.DecodeBatchMarker(row.Val)
@@ -98,8 +98,13 @@ func (s *survey) debtOf(first *keys.Due, markers []core.Row) debt {
 		var spans int64
 		for _, slot := range m.Slots {
 			bytes, chunks := slot.Footer.Off, (slot.Footer.Len-format.FooterSize(0))/(format.FooterSize(1)-format.FooterSize(0))
-			if chunks > 1 && bytes/chunks < largeChunk(d) {
+			switch {
+			case chunks <= 1 || bytes/chunks >= largeChunk(d):
+			case bytes < readByRange(d):
 				cached += bytes + slot.Footer.Len + cacheOverhead
+			default:
+				cached, cachedIfSmall = cached+slot.Footer.Len+cacheOverhead, cachedIfSmall+bytes
+				mixed = mixed || s.hasLargeChunk(keys.Slot(first.Star, first.Epoch, slot.Slot), slot.Footer)
 			}
 			smallChunks += max(chunks-bytes/max(largeChunk(d), 1), 0)
 			spans, kept, unmarked = spans+chunks, kept+bytes, unmarked-1
@@ -110,6 +115,9 @@ func (s *survey) debtOf(first *keys.Due, markers []core.Row) debt {
 		state += row.Rev
 	}
 	kept += max(unmarked, 0) * largeChunk(d)
+	if !mixed { // Otherwise it depends on the auditor's sample how much of those slots counts.
+		cached += cachedIfSmall
+	}
 	why := ""
 	switch {
 	case 200*rows >= s.Space().Quota/4:
@@ -118,10 +126,27 @@ func (s *survey) debtOf(first *keys.Due, markers []core.Row) debt {
 		why = "the slots of its chain outgrow the cache, and no auditor ripens it"
 	case old && kept >= (int64(d.Limit(32))+smallChunks)*d.SizeTrigger:
 		why = "it keeps slots that cost more than their rewrite, and no auditor ripens it"
+	case old && cursors.State >= format.ChainSwept:
+		why = "its chain has ended, and no auditor ripens it"
 	default:
 		return debt{}
 	}
 	return debt{finding{markers[0].Version, why}, state}
+}
+
+// hasLargeChunk reports whether a copy of a slot has a chunk that the fetch cache would not hold.
+func (s *survey) hasLargeChunk(key string, window format.FooterWindow) bool {
+	for _, bucket := range s.World.Buckets() {
+		slot := bucket.Lookup(key)
+		if slot == nil || slot.Size() < window.Off+window.Len {
+			continue
+		}
+		footer, _ := format.DecodeFooter(slot.Body.Read(window.Off, window.Len)) // A damaged one has no chunks.
+		if slices.ContainsFunc(footer.Chunks(), func(c format.Chunk) bool { return c.Len >= readByRange(&s.Dials) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // deadStars has the rule for the loop that ripens the settle markers of stars that are not registered.

@@ -10,7 +10,8 @@
 //   - A pass of a drain runs every marker that was ripe as it began (drains.go).
 //   - A job waits for another only if the drain's width is used up (drains.go).
 //   - Chains run side by side, share the cache, and end their pass at the job deadline (rewrites.go).
-//   - The markers of costly backlogs and of dead stars are brought forward (forward.go).
+//   - One stream's trigger has no quiet stream looked up (rewrites.go).
+//   - The markers of costly backlogs, of ended chains and of dead stars are brought forward (forward.go).
 //
 // A pass is judged unless it meets a fault itself, or the registered auditors or the pauses change. So all
 // passes are judged once faults have ended, and many before. What is due follows from the metastore's rows and

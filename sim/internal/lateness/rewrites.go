@@ -43,6 +43,9 @@ type batch struct {
 	chunks  map[string]int // by the key of each stream; never ranged over
 	bytes   int64          // of its chunks
 	mixed   bool           // it has a large chunk
+
+	streamBytes map[string]int64 // by the key of each stream, as is the following; never ranged over
+	checked     map[string]bool  // it has a chunk at which its spread is checked
 }
 
 func (w *rewrites) begin() {
@@ -70,9 +73,12 @@ func (w *rewrites) sent(e *sim.Effect) {
 	case isFooterRead(e) && b == nil:
 		if m, first := w.markers[e.Op.Key]; first {
 			early := m.Crossing && e.SentByClock < m.Birth+w.Dials.AgeCap[m.Class]
-			w.batches[lane] = &batch{BatchMarker: m, early: early, chunks: map[string]int{}}
+			w.batches[lane] = &batch{BatchMarker: m, early: early, chunks: map[string]int{}, streamBytes: map[string]int64{}, checked: map[string]bool{}}
 		}
-	case b == nil || b.footers < len(b.Slots) || e.Path.Len() != memberLevel+1:
+	case b == nil || b.footers < len(b.Slots):
+	case e.Path.Len() == memberLevel && e.Op.Kind == core.KGet:
+		w.judgeLookup(e.Op.Key, b)
+	case e.Path.Len() != memberLevel+1:
 	case e.Op.Kind == core.KGet && e.Path.Branch(memberLevel) == 0:
 		w.reply = nil // The busy members begin together, once the quiet ones have ended.
 	case e.Op.Kind == core.KGet:
@@ -83,6 +89,19 @@ func (w *rewrites) sent(e *sim.Effect) {
 		w.requireWidth(e, memberLevel, width, "members")
 	case e.Op.Kind == core.KTxn:
 		w.judgeWindow(e, b)
+	}
+}
+
+// judgeLookup requires that one stream's trigger does not have the rows of the quiet streams beside it read.
+func (w *rewrites) judgeLookup(stream string, b *batch) {
+	d := &w.Dials
+	dense := d.DenseStreams > 0 && len(b.chunks) >= d.DenseStreams
+	if !b.early || !dense || d.SpreadSlots == 0 || b.chunks[stream] == 0 || b.checked[stream] {
+		return
+	}
+	if least := d.SizeTrigger / 2 / int64(d.SpreadSlots); b.streamBytes[stream] < least {
+		w.BreakLaw(law.Drains, "%s looks up %s for the trigger of another stream: it has %d bytes in a batch of %d streams, and needs %d",
+			w.proc.Name, stream, b.streamBytes[stream], len(b.chunks), least)
 	}
 }
 
@@ -153,14 +172,22 @@ func (b *batch) addFooter(d *core.Dials, footer format.Footer) {
 	b.footers++
 	for i := range footer.Len() {
 		chunk := footer.Chunk(i)
-		b.chunks[keys.Stream(chunk.Stream)]++
+		stream := keys.Stream(chunk.Stream)
+		b.chunks[stream]++
+		b.streamBytes[stream] += chunk.Len
+		if every := uint64(d.SpreadSlots) * uint64(chunk.Count); every > 0 && chunk.First/every != chunk.End()/every {
+			b.checked[stream] = true
+		}
 		b.bytes += chunk.Len
-		b.mixed = b.mixed || chunk.Len >= max(largeChunk(d), 1<<10)
+		b.mixed = b.mixed || chunk.Len >= readByRange(d)
 	}
 }
 
 // largeChunk is 256 KiB in production.
 func largeChunk(d *core.Dials) int64 { return d.SizeTrigger / 32 }
+
+// readByRange is the length from which a chunk does not pass through the fetch cache. It too is 256 KiB in production.
+func readByRange(d *core.Dials) int64 { return max(largeChunk(d), 1<<10) }
 
 // judgeWindow holds the refs that a member replaces to its era's share of the cache. A window that goes further
 // evicts the slots for which other members and chains then wait. Eras only end during a page, so the share was

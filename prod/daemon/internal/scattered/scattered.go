@@ -2,7 +2,7 @@
 //
 // It ripens the batch marker of such a stream's last slot, which is always safe. An auditor then
 // rewrites every stream of that batch, each from its first record on the chain. That costs a PUT
-// for each of these streams, so a pause follows in proportion to the batch.
+// for each of these streams, so a pause follows in proportion to the batch, and a large batch is left alone.
 package scattered
 
 import (
@@ -96,7 +96,7 @@ func (s *Streams) run(next read) {
 		if err != nil {
 			s.Log.Debug("a stream that is read from many slots waits for its next read", "stream", next.stream, "err", err)
 		}
-		s.pause(min(linger/checksPerLinger+linger*core.Ms(chunks)/chunksPerLinger, plan.BetweenRounds(s.Dials)))
+		s.pause(linger/checksPerLinger + linger*core.Ms(chunks)/chunksPerLinger)
 	}
 }
 
@@ -134,7 +134,7 @@ func (s *Streams) check(r read) (chunks int64, _ error) {
 	return chunks, nil
 }
 
-// ripen ripens the batch of a slot if it waits for its age cap, and returns its number of chunks.
+// ripen ripens the batch of a slot if it waits for its age cap and is small, and returns its number of chunks.
 func (s *Streams) ripen(slot string) (chunks int64, _ error) {
 	row, err := s.markerOf(slot)
 	marker, damaged := format.DecodeBatchMarker(row.Val)
@@ -143,6 +143,9 @@ func (s *Streams) ripen(slot string) (chunks int64, _ error) {
 	}
 	var batch plan.Backlog
 	batch.Add(s.Dials, row.Key, &marker, s.Now())
+	if !plan.MayRipenForReader(s.Dials, batch.MostSpans) {
+		return 0, nil
+	}
 	_, err = s.Rows.Commit(s.Life, duty.Ripen(s.Now(), row).Txn...)
 	return batch.MostSpans, err
 }

@@ -1,0 +1,72 @@
+package duty
+
+import (
+	"slices"
+	"testing"
+
+	"nova/core"
+	"nova/core/keys"
+)
+
+// Streams 1 and 2 both have enough for an object. In the batch with the crossing, only the first has 1/1024 of that.
+//
+// Spec SR18.
+func TestACrossingLeavesTheQuietStreamsOfADenseBatchUnread(t *testing.T) {
+	for streams, want := range map[int]struct{ lookups, outputs int }{15: {15, 2}, 16: {1, 1}} {
+		l := newLab(t)
+		l.Dials.SizeTrigger, l.Dials.SpreadSlots = 2*1024*recordSize, 512
+		l.mintChain("s", 1, core.Standard)
+		slot := []append1{{1, 2}}
+		for id := range uint64(streams) {
+			l.create(id+1, 0)
+			if id > 0 {
+				slot = append(slot, append1{id + 1, 1})
+			}
+		}
+		l.addBatch("s", 1, false, []append1{{1, 2048}, {2, 2048}})
+		marker := l.addBatch("s", 1, true, slot)
+		l.Now += l.Dials.Linger[core.Standard]
+		sent, p := l.recordOps(), l.settleRewrite()
+		p.RunUntilWait()
+		var read []string
+		for _, op := range sent(core.KGet, "stream/") {
+			read = append(read, op.Key)
+		}
+		slices.Sort(read)
+		read = slices.Compact(read)
+		if len(read) != want.lookups || read[0] != keys.Stream(1) || p.Notes[core.NoteSettleOutput] != int64(want.outputs) {
+			t.Errorf("of %d streams, %v are read and %d rewritten, want %+v", streams, read, p.Notes[core.NoteSettleOutput], want)
+		}
+		if !Unripe(l.Now, l.Row(marker)) {
+			t.Errorf("of %d streams, the rest does not wait for the age cap", streams)
+		}
+		l.settleDown()
+		l.settledCheck("end")
+	}
+}
+
+// A stream has a span row for each minute: four in one chain, and then two in another. A page has three.
+//
+// Spec RT10.
+func TestRetentionComesOnceForAPageOfSpanRows(t *testing.T) {
+	const minute = 60_000
+	l := newLab(t)
+	l.Dials.ScanPage = 3
+	l.create(1, testAge)
+	l.mintChain("s", 1, core.Standard)
+	l.mintChain("s", 2, core.Standard)
+	began := l.Now
+	for _, epoch := range []uint64{1, 1, 1, 1, 2, 2} {
+		l.addBatch("s", epoch, false, []append1{{1, 1}})
+		l.Now += minute
+	}
+	l.armRetention(1)
+	var passes []core.Ms
+	for l.retention().RunUntilWait(); len(l.Keys("ref/")) > 0 && len(passes) < 10; l.retention().RunUntilWait() {
+		due, _ := keys.ParseDue(l.Keys("due/retention/")[0])
+		l.Now, passes = due.At, append(passes, (due.At-began-testAge)/minute)
+	}
+	if want := []core.Ms{2, 3, 5}; !slices.Equal(passes, want) {
+		t.Errorf("the duty comes as the rows of the minutes %v expire, want %v", passes, want)
+	}
+}

@@ -1,0 +1,15 @@
+package plan
+
+// Cause says why a round of rewrites begins. It is the key of the round's first core.NoteDenormRipened, and
+// appears in the audit log and in the labels of metrics.
+type Cause string
+
+// The causes of rounds.
+const (
+	CauseQuota    Cause = "quota"    // span rows fill the metastore, or a deletion cannot wait in one that is half full
+	CauseMemory   Cause = "memory"   // span rows fill the memory of embedded etcd
+	CauseStaging  Cause = "staging"  // the slots of a chain fill the fetch cache
+	CauseBulk     Cause = "bulk"     // a waiting batch keeps many bytes of slots
+	CauseRestart  Cause = "restart"  // the chain has ended
+	CauseDeletion Cause = "deletion" // a deleted stream has records in the chain
+)

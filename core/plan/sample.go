@@ -1,0 +1,64 @@
+package plan
+
+import (
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+)
+
+// mostSamples bounds the footers that one survey reads of a chain.
+const mostSamples = 16
+
+// slotSample is a sample of the waiting slots that are long enough to have a large chunk. A batch marker has only
+// the length of a slot and the number of its chunks, so it cannot tell one large chunk among small ones from
+// chunks of a medium size. Only the latter fill the fetch cache.
+//
+// Invariant: slots[i] has byte number i × stride of those slots. So each entry stands for equally many bytes.
+type slotSample struct {
+	bytes  int64
+	stride int64
+	slots  []uint64 // immutable
+}
+
+func (s *slotSample) add(slot uint64, bytes int64) {
+	s.bytes += bytes
+	if s.stride == 0 {
+		s.stride = bytes
+	}
+	for int64(len(s.slots))*s.stride < s.bytes {
+		if len(s.slots) < mostSamples {
+			s.slots = append(slices.Clip(s.slots), slot)
+			continue
+		}
+		half := make([]uint64, mostSamples/2)
+		for i := range half {
+			half[i] = s.slots[2*i]
+		}
+		s.slots, s.stride = half, 2*s.stride
+	}
+}
+
+// SlotsToSample returns the slots whose footers could show that the backlog does not fill the fetch cache after
+// all, or none. The caller gives the LargeShare of each to DiscountLargeChunks.
+func (l *Backlog) SlotsToSample(d *core.Dials) []uint64 {
+	if !l.fillsCache(d) {
+		return nil
+	}
+	return l.sample.slots
+}
+
+// wholeShare is the LargeShare of a slot without a small range.
+const wholeShare = 1 << 16
+
+// LargeShare returns which part of a slot's records lies before its small range, in 65,536ths.
+func LargeShare(d *core.Dials, footer format.Footer, window format.FooterWindow) int64 {
+	return SmallRangeStart(d, footer) * wholeShare / max(window.Off, 1)
+}
+
+// DiscountLargeChunks takes from Staged what the fetch cache will not hold. The sum is of the shares of so many slots.
+func (l *Backlog) DiscountLargeChunks(sum int64, slots int) {
+	if slots > 0 {
+		l.Staged -= l.sample.bytes * (sum / int64(slots)) / wholeShare
+	}
+}
