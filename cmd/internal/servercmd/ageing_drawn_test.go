@@ -1,6 +1,7 @@
 package servercmd
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"sync"
@@ -35,6 +36,15 @@ func TestDrawnLoads(t *testing.T) {
 				t.Errorf("nova verify finds %v: %v", verdict.Breaches, err)
 			}
 		})
+	})
+}
+
+// Package weeks runs the other neighbours.
+func TestAReaderLeavesQuietStreamsAlone(t *testing.T) {
+	tier.Computing(t)
+	loads.DrawReaderTwins(0).Compare(t, func(t *testing.T, load *loads.Load) (cost loads.Cost) {
+		synctest.Test(t, func(t *testing.T) { cost = runLoad(t, load, 1).report() })
+		return cost
 	})
 }
 
@@ -136,7 +146,9 @@ func runLoad(t *testing.T, load *loads.Load, scale int64) loadedServer {
 	if load.NoStaging {
 		flags += " --staging-mib=0"
 	}
-	a := newAgedServer(t, flags, scale)
+	a := newAgedServer(t, flags, scale, func(a *agedServer) {
+		a.config.Dials.AbsorbRate, a.recent = cmp.Or(load.AbsorbRate, a.config.Dials.AbsorbRate), load.Recent
+	})
 	a.stores.BeforeMetaRequest(func(op *core.Op) {
 		time.Sleep(time.Millisecond)
 		if op.Mutates() {
@@ -209,6 +221,12 @@ func (s loadedServer) request(step *loads.Step, stream *loads.Stream) (err error
 		err = remote.Trim(s.Context(), stream.TrimPoint())
 	case loads.Delete:
 		err = remote.Delete(s.Context())
+	case loads.Read:
+		for _, err := range remote.Read(s.Context()) {
+			if err != nil {
+				return err
+			}
+		}
 	default:
 		_, err = s.append(stream.Name, strings.Repeat("x", int(stream.RecordBytes)))
 	}
@@ -232,7 +250,7 @@ func (s loadedServer) catchUp() time.Duration {
 	return await("due/denorm/", false).Sub(began)
 }
 
-func (s loadedServer) report() {
+func (s loadedServer) report() (cost loads.Cost) {
 	counts := s.meter.read()
 	sent := loads.Requests{SlotBytes: counts.slotsRead, SlotGets: counts.requests[agedRequest{"GET", keys.SlotsPrefix}]}
 	for kind, n := range counts.requests {
@@ -244,5 +262,6 @@ func (s loadedServer) report() {
 	}
 	s.Logf("requests: %v", counts.requests)
 	idle := loads.Requests{Puts: 700, Gets: 1200}
-	s.stores.Locked(func() { s.judge.Report(s.T, s.stores.World, daemon.WallClock(), sent, idle) })
+	s.stores.Locked(func() { cost = s.judge.Report(s.T, s.stores.World, daemon.WallClock(), sent, idle) })
+	return cost
 }

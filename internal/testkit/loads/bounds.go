@@ -15,12 +15,12 @@ const (
 	largeChunk  = 256 << 10
 	sizeTrigger = 8 << 20
 	leastPinned = 256 << 20
-	spreadSlots = 512
 
-	betweenRounds  = 30 * Minute
+	mayPinFor      = 30 * Minute
+	untilSwept     = 5 * Minute // from the end of a chain
 	betweenSurveys = 5 * Minute
 	untilDeleted   = 36 * Minute // from a slot's rewrite
-	deadAtMost     = 90 * Minute
+	deadAtMost     = 60 * Minute // beyond the erasure delay
 )
 
 // The rates at which an auditor rewrites a chain, at least.
@@ -39,17 +39,31 @@ type figure struct {
 	got, bound float64
 }
 
-func (j *Judge) atMost(what string, got, bound float64) {
-	i := slices.IndexFunc(j.figures, func(f figure) bool { return f.what == what })
+type figures []figure
+
+func (all *figures) atMost(what string, got, bound float64) {
+	i := slices.IndexFunc(*all, func(f figure) bool { return f.what == what })
 	if i < 0 {
-		j.figures = append(j.figures, figure{what, got, bound})
-	} else if f := &j.figures[i]; got*f.bound > f.got*bound {
+		*all = append(*all, figure{what, got, bound})
+	} else if f := &(*all)[i]; got*f.bound > f.got*bound {
 		f.got, f.bound = got, bound
 	}
 }
 
+// report logs each figure, and fails the test if one exceeds its bound.
+func (all *figures) report(t *testing.T) {
+	t.Helper()
+	for _, f := range *all {
+		if f.got > f.bound {
+			t.Errorf("%s: %.3f, want at most %.3f", f.what, f.got, f.bound)
+		} else {
+			t.Logf("%s: %.3f of %.3f", f.what, f.got, f.bound)
+		}
+	}
+}
+
 func (j *Judge) minutesAtMost(what string, got, bound core.Ms) {
-	j.atMost("minutes "+what, float64(got)/float64(Minute), float64(bound)/float64(Minute))
+	j.figures.atMost("minutes "+what, float64(got)/float64(Minute), float64(bound)/float64(Minute))
 }
 
 // allowedLateness is how long a batch may be ripe: it can wait for a poll and for another chain's round, and
@@ -81,8 +95,12 @@ func (j *Judge) judgeChain(slots []*object, now core.Ms) {
 	afterRipe := untilDeleted + j.allowedLateness()
 	j.minutesAtMost("that a slot stays", j.worked(slots[0].born, now), j.load.AgeCap+afterRipe)
 	if worth := worthARound(slots); worth != 0 {
-		since := max(worth, slots[0].born+betweenRounds)
+		since := max(worth, slots[0].born+mayPinFor)
 		j.minutesAtMost("that bulk slots stay once they are worth a round", j.worked(since, now), betweenSurveys+afterRipe)
+	}
+	if i := slices.IndexFunc(j.restarts, func(at core.Ms) bool { return at > slots[len(slots)-1].born }); i >= 0 {
+		since := max(j.restarts[i]+untilSwept, slots[len(slots)-1].born+mayPinFor)
+		j.minutesAtMost("that the slots of an ended chain stay", j.worked(since, now), betweenSurveys+afterRipe)
 	}
 }
 
@@ -115,33 +133,22 @@ func (j *Judge) judgeSettled(o *object, now core.Ms) {
 	if i := slices.IndexFunc(o.stream.trims, func(t trim) bool { return t.below >= o.last.End() }); i >= 0 {
 		died = min(died, o.stream.trims[i].at)
 	}
-	j.minutesAtMost("that a dead settled object stays", j.worked(max(died, o.born), now), deadAtMost)
+	j.minutesAtMost("that a dead settled object stays", j.worked(max(died, o.born), now), deadAtMost+j.load.erasureDelay())
 }
 
-// rounds is how often a whole chain may be rewritten.
-func (j *Judge) rounds() int64 {
-	l, stars := j.load, int64(j.load.Stars)
-	rounds := int64(1+len(l.Restarts)) + int64(l.For/l.AgeCap)
-	for _, g := range l.Groups {
-		rounds += int64(min(g.Deletions, g.Times))
-	}
-	const rowBytes = 200
-	fillsQuota := j.slots.chunks * rowBytes / (l.Quota / 8)
-	fillsCache := 2 * (j.slots.bytes - j.largeSlotBytes) / j.dials.StagedBytes
-	pinsBulk := min(int64(l.For/betweenRounds), (j.slots.bytes+j.slots.objects*largeChunk)/stars/leastPinned)
-	return rounds + fillsQuota + fillsCache + pinsBulk
-}
-
-// Requests is what a cluster has asked of its buckets. Deletes are free, and a listing counts as a PUT.
+// Requests is what a cluster has asked of its stores. Deletes are free, and a listing counts as a PUT.
 type Requests struct {
 	Puts, Gets int64
 	SlotBytes  int64 // that were read
-	SlotGets   int64 // 0: not counted
+
+	// 0: not counted.
+	SlotGets               int64
+	RefsRead, Transactions int64 // of the metastore
 }
 
 // Report samples the stores a last time, logs each figure, and fails the test if one exceeds its bound. Idle is
-// what the cluster requests in an hour without a load.
-func (j *Judge) Report(t *testing.T, w *world.World, now core.Ms, sent, idle Requests) {
+// what the cluster requests in an hour without a load. It returns what Twins compares.
+func (j *Judge) Report(t *testing.T, w *world.World, now core.Ms, sent, idle Requests) Cost {
 	t.Helper()
 	j.sampleObjects(w, now)
 	j.minutesAtMost("that a batch is ripe", j.lateness, j.allowedLateness())
@@ -154,28 +161,19 @@ func (j *Judge) Report(t *testing.T, w *world.World, now core.Ms, sent, idle Req
 		t.Error("no slot has both large and small chunks")
 	}
 	t.Logf("slots: %+v, of which %d are mixed; outputs: %+v", j.slots, j.mixedSlots, j.outputs)
-	for _, f := range j.figures {
-		if f.got > f.bound {
-			t.Errorf("%s: %.2f, want at most %.2f", f.what, f.got, f.bound)
-		} else {
-			t.Logf("%s: %.2f of %.2f", f.what, f.got, f.bound)
-		}
-	}
+	j.figures.report(t)
+	return j.cost(sent)
 }
 
 func (j *Judge) judgeRewrites() {
 	const floor = 4 << 10 // So much is merged whatever is added.
-	var outputs int64
-	rounds := j.rounds()
 	for _, id := range slices.Sorted(maps.Keys(j.streams)) {
 		in, out := j.streams[id].appended, j.streams[id].rewritten
-		outputs += min(in.chunks, rounds+2*in.bytes/sizeTrigger+in.chunks/spreadSlots)
 		if bytes := float64(in.bytes); bytes > 0 {
 			merges := math.Log(max(1, bytes/floor)) / math.Log(4.0/3)
-			j.atMost("copies of a stream", float64(out.bytes)/bytes, 2+merges+float64(floor*out.objects)/bytes)
+			j.figures.atMost("copies of a stream", float64(out.bytes)/bytes, 2+merges+float64(floor*out.objects)/bytes)
 		}
 	}
-	j.atMost("outputs", float64(j.outputs.objects), float64(outputs))
 }
 
 // judgeRequests allows each restart to fill the cache again, and each start the requests of half an idle hour.
@@ -187,15 +185,15 @@ func (j *Judge) judgeRequests(sent, idle Requests) {
 		fetched += (1 + restarts) * int64(j.load.Stars) * j.FetchCache / 4
 	}
 	if j.load.Mixed {
-		j.atMost("GETs of slots", float64(sent.SlotGets), float64(3*j.slots.objects*(1+restarts)+j.large.chunks))
+		j.figures.atMost("GETs of slots", float64(sent.SlotGets), float64(3*j.slots.objects*(1+restarts)+j.large.chunks))
 	}
-	j.atMost("fetches of a slot's byte", float64(sent.SlotBytes)/float64(j.slots.bytes), float64(fetched)/float64(j.slots.bytes))
+	j.figures.atMost("fetches of a slot's byte", float64(sent.SlotBytes)/float64(j.slots.bytes), float64(fetched)/float64(j.slots.bytes))
 
 	hours := float64(j.load.For)/float64(Hour) + float64(1+restarts)/2
 	slots, outputs := j.slots.objects, j.outputs.objects
 	const leastPart = 5 << 20
 	puts := slots + 5*outputs + j.outputs.bytes/leastPart + 3*j.changes
 	gets := 3*slots + 2*j.slots.chunks + 6*outputs + 3*j.changes
-	j.atMost("PUTs", float64(sent.Puts), hours*float64(idle.Puts)+float64(puts))
-	j.atMost("GETs", float64(sent.Gets), hours*float64(idle.Gets)+float64(gets))
+	j.figures.atMost("PUTs", float64(sent.Puts), hours*float64(idle.Puts)+float64(puts))
+	j.figures.atMost("GETs", float64(sent.Gets), hours*float64(idle.Gets)+float64(gets))
 }

@@ -23,18 +23,18 @@ type Judge struct {
 	load  *Load
 	dials core.Dials
 
-	pausedAt, resumedAt core.Ms // 0: not yet
+	pausedAt, resumedAt core.Ms   // 0: not yet
+	restarts            []core.Ms // as each had ended
 	sampledAt           core.Ms
 	changes             int64 // of streams: creates, trims and deletions
 	streams             map[uint64]*history
 	objects             map[string]*object // all that were seen
 	slots, outputs      totals
-	largeSlotBytes      int64   // of the slots that have only large chunks
 	large               totals  // chunks
 	mixedSlots          int64   // that have large and small chunks
 	lateness            core.Ms // the longest that a batch marker has been ripe
 	largestRound        core.Ms
-	figures             []figure
+	figures             figures
 	err                 error
 }
 
@@ -49,6 +49,7 @@ func (t *totals) add(chunks, bytes int64) {
 type history struct {
 	*Stream
 	appended, rewritten totals
+	rewrittenEnd        uint64 // the record after those in settled objects
 	trims               []trim // a deletion is a trim of all records
 	settled             []*object
 }
@@ -82,6 +83,10 @@ func (j *Judge) Done(step *Step, now core.Ms) {
 		j.pausedAt = now
 	case Resume:
 		j.resumedAt = now
+	case Restart:
+		j.restarts = append(j.restarts, now)
+	case Read:
+		return
 	case Create, Trim, Delete:
 		j.changes += int64(len(step.Streams))
 	default:
@@ -188,6 +193,7 @@ func (j *Judge) count(stored *world.Object) *object {
 	o.stream = j.streams[o.last.Stream]
 	j.outputs.add(o.chunks, o.bytes)
 	o.stream.rewritten.add(o.chunks, o.bytes)
+	o.stream.rewrittenEnd = max(o.stream.rewrittenEnd, o.last.End())
 	o.stream.settled = append(slices.DeleteFunc(o.stream.settled, func(old *object) bool {
 		if footer.Chunk(0).First <= old.last.First && old.last.First <= o.last.First {
 			old.replacedAt = o.born
@@ -214,9 +220,7 @@ func (j *Judge) countSlot(footer format.Footer, size int64) {
 			j.err = fmt.Errorf("a slot has small stream %d before large stream %d", chunks[i-1].Stream, chunks[i].Stream)
 		}
 	}
-	if largeChunks == len(chunks) {
-		j.largeSlotBytes += size
-	} else if largeChunks > 0 {
+	if largeChunks > 0 && largeChunks < len(chunks) {
 		j.mixedSlots++
 	}
 }

@@ -3,7 +3,7 @@
 //
 // A test performs the Steps of a Load on its own cluster, each when it is due and the one before has ended. It
 // tells a Judge of each step, lets it sample the stores at every poll, and ends with Judge.Report. No fault is
-// injected, nobody reads, and the rates are far below those of an auditor.
+// injected, and the rates are far below those of an auditor. How often streams are rewritten is judged by Twins.
 package loads
 
 import (
@@ -35,8 +35,15 @@ type Load struct {
 
 	PauseAt, PauseFor core.Ms // of all duties; 0: there is no pause
 
-	Mixed     bool // appends of several groups that are due together are one step, so they share slots
-	NoStaging bool // the auditor has no staging file
+	SharedSlots bool // appends of several groups that are due together are one step
+	Mixed       bool // the same, and some of those slots have both large and small chunks
+	NoStaging   bool // the auditor has no staging file
+
+	// Zero is the default.
+	Staging      int64 // bytes of the staging file
+	Recent       int64 // bytes of records that a star keeps in memory for readers
+	AbsorbRate   int
+	ErasureDelay core.Ms
 }
 
 // Group is streams that are used alike. Every star has them.
@@ -50,6 +57,7 @@ type Group struct {
 	MaxAge    core.Ms // 0: nothing expires
 	Trims     int     // each keeps the last two records of a stream
 	Deletions int     // a new stream replaces each
+	Reads     int     // each of one stream, from its start
 }
 
 // Verb says what a step does.
@@ -64,6 +72,7 @@ const (
 	Restart
 	Pause
 	Resume
+	Read
 )
 
 // Step is what happens at one time, to all its streams concurrently.
@@ -79,6 +88,7 @@ type Stream struct {
 	Star        int
 	MaxAge      core.Ms
 	RecordBytes int64
+	group       int
 
 	ID      uint64 // the test sets it when it has created the stream
 	Records uint64 // those of the steps that the judge was told of, with trim commands
@@ -99,7 +109,7 @@ func (l *Load) Steps() (steps []Step) {
 		steps = append(steps, l.Groups[i].steps(i, l.Stars)...)
 	}
 	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
-	if l.Mixed {
+	if l.Mixed || l.SharedSlots {
 		steps = joinAppends(steps)
 	}
 	return slices.DeleteFunc(steps, func(s Step) bool { return s.At >= l.For })
@@ -123,7 +133,7 @@ func (g *Group) steps(group, stars int) []Step {
 		for star := range stars {
 			created++
 			name := fmt.Sprint("stream-", group, "-", created)
-			onStars = append(onStars, &Stream{Name: name, Star: star, MaxAge: g.MaxAge, RecordBytes: g.RecordBytes})
+			onStars = append(onStars, &Stream{Name: name, Star: star, MaxAge: g.MaxAge, RecordBytes: g.RecordBytes, group: group})
 		}
 		return onStars
 	}
@@ -143,6 +153,9 @@ func (g *Group) steps(group, stars int) []Step {
 		isTurnOf := func(times int) bool { return (n+1)*times/g.Times > n*times/g.Times }
 		if isTurnOf(g.Trims) {
 			steps = append(steps, Step{At: at, Verb: Trim, Streams: streams[next]})
+		}
+		if isTurnOf(g.Reads) {
+			steps = append(steps, Step{At: at, Verb: Read, Streams: streams[next]})
 		}
 		if isTurnOf(g.Deletions) {
 			old := streams[next]

@@ -1,13 +1,16 @@
 package weeks
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"nova/core"
 	"nova/core/duty"
 	"nova/core/keys"
+	"nova/core/law"
 	"nova/core/plan"
 	"nova/core/serve"
 	"nova/internal/shipped"
@@ -27,16 +30,19 @@ type fleet struct {
 	stars   []*sim.Proc
 	auditor *sim.Proc
 	streams []*loads.Stream // that were created
+
+	refsRead, transactions int64
 }
 
 // runFleet runs a load, and holds it to the general bounds.
-func runFleet(t *testing.T, load *loads.Load, shards int) {
+func runFleet(t *testing.T, load *loads.Load, shards int) loads.Cost {
 	t.Helper()
 	d := shipped.Dials()
 	d.AgeCap[core.Standard] = load.AgeCap
+	d.AbsorbRate, d.ErasureDelay = cmp.Or(load.AbsorbRate, d.AbsorbRate), cmp.Or(load.ErasureDelay, d.ErasureDelay)
 	d.Shards, d.PollEvery = shards, max(d.PollEvery, load.For/1000)
 	d.SessionTTL, d.StagedBytes = 3*d.PollEvery, load.Quota/16 // See sim.Sim.Space.
-	f := &fleet{cluster: &cluster{Load: Load{Cache: shipped.StagingBytes}}, steps: load.Steps(), stars: make([]*sim.Proc, load.Stars)}
+	f := &fleet{cluster: &cluster{Load: Load{Cache: cmp.Or(load.Staging, shipped.StagingBytes)}}, steps: load.Steps(), stars: make([]*sim.Proc, load.Stars)}
 	f.meter = newMeter(&f.Load)
 	f.cluster.meter = f.meter
 	err := simulate(&d, load.For, func(s *sim.Sim) {
@@ -50,7 +56,23 @@ func runFleet(t *testing.T, load *loads.Load, shards int) {
 	if err != nil || len(f.steps) > len(load.Steps())/100+4 {
 		t.Fatalf("%d steps are left: %v", len(f.steps), err)
 	}
-	f.judge.Report(t, f.sim.World, f.sim.Now(), loads.Requests{Puts: f.Puts, Gets: f.Gets, SlotBytes: f.SlotsFetched}, loads.Requests{})
+	sent := loads.Requests{Puts: f.Puts, Gets: f.Gets, SlotBytes: f.SlotsFetched, RefsRead: f.refsRead, Transactions: f.transactions}
+	return f.judge.Report(t, f.sim.World, f.sim.Now(), sent, loads.Requests{})
+}
+
+// EffectSent adds the metastore's work to the meter's counts.
+func (f *fleet) EffectSent(s *sim.Sim, e *sim.Effect) {
+	f.meter.EffectSent(s, e)
+	switch op := &e.Op; {
+	case op.Kind == core.KTxn:
+		f.transactions++
+	case op.Kind == core.KScan && strings.HasPrefix(op.Key, "ref/"):
+		last := f.refsRead + int64(op.Num)
+		s.World.Meta.Range(op.Key, op.End, func(core.Row) bool {
+			f.refsRead++
+			return f.refsRead < last
+		})
+	}
 }
 
 // WorldChanged replaces the meter's: the judge counts the objects.
@@ -138,6 +160,8 @@ func (f *fleet) perform(step *loads.Step) {
 			var m serve.Delete
 			f.await(func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, s.ID) }, func() { f.deletedAt[s.ID] = f.sim.Now() })
 		}
+	case loads.Read:
+		f.sim.BreakLaw(law.Contract, "only a host reads as a client does")
 	case loads.Restart:
 		f.restart()
 	case loads.Pause, loads.Resume:
