@@ -42,6 +42,9 @@ func (s *Sim) report() *Report {
 
 // Again returns the command that makes the run again.
 func (r *Report) Again() string {
+	if r.given.NoGuard { // TestSeed has no such flag.
+		return fmt.Sprintf("go run ./cmd/novasim replay %d %s", r.Seed, r.given.replayFlags())
+	}
 	s := fmt.Sprintf("go test ./sim -run TestSeed -seed %d -v", r.Seed)
 	return strings.TrimSpace(s + " " + r.given.testFlags(&r.Plan))
 }
@@ -66,34 +69,57 @@ func (c *Config) testFlags(plan *faults.Plan) (s string) {
 	return strings.TrimSpace(s)
 }
 
+// replayFlags returns the flags with which novasim makes the run of a configuration.
+func (c *Config) replayFlags() string {
+	untargeted := *c
+	untargeted.At = faults.Aim{}
+	s := untargeted.testFlags(c.Plan)
+	if c.At != (faults.Aim{}) {
+		s += fmt.Sprintf(" -at %q", c.At.String())
+	}
+	if c.NoGuard {
+		s += " -no-guard"
+	}
+	return strings.TrimSpace(s)
+}
+
 // Missing lists what never happened in the run.
 func (r *Report) Missing() []string { return r.Count.Missing() }
 
 // Guarded makes a run as Run does, but survives a panic of a machine. The panic breaks law 0 and
 // ends the run.
 func Guarded(c Config) (r *Report) {
-	s := New(c)
-	defer func() {
-		if cause := recover(); cause != nil {
-			s.failForPanic(cause, failures.PanicCallers())
+	c.underLabels(func() {
+		s := New(c) // A panic here leaves no run to report or record. Its dump names the seed.
+		defer func() {
+			if cause := recover(); cause != nil {
+				s.failForPanic(cause, failures.PanicCallers())
+			}
 			r = s.report()
-		}
-	}()
-	s.play()
-	return s.report()
+		}()
+		s.play()
+	})
+	return r
 }
 
-// play sets the scene, and makes the run. If the run never ends or kills its process, Go's stack dump names its seed.
-func (s *Sim) play() {
-	options := "recorded or given choices"
-	if s.given.Tape == nil {
-		options = s.given.testFlags(&s.Plan)
+// underLabels calls run. If that never ends or kills its process, Go's stack dump says which run it is.
+func (c *Config) underLabels(run func()) {
+	hasOwnSettings := c.Dials != nil || c.Options != nil || c.Dialect != nil || c.Orderly || c.Patience != 0 || c.NoLaws
+	switch {
+	case c.Tape != nil: // The seed says nothing about such a run.
+		failures.Under([]string{"with", "recorded or given choices"}, run)
+	case hasOwnSettings || c.Cast != nil || c.Origin != nil:
+		failures.UnderSeed(c.Seed, "settings that no flag gives", run)
+	default:
+		failures.UnderSeed(c.Seed, c.replayFlags(), run)
 	}
-	failures.UnderSeed(s.Seed, options, func() {
-		if s.Scene != nil {
-			s.Scene(s)
-		}
-		s.NoteInput(s.Dials)
-		s.run()
-	})
+}
+
+// play sets the scene, and makes the run.
+func (s *Sim) play() {
+	if s.Scene != nil {
+		s.Scene(s)
+	}
+	s.NoteInput(s.Dials)
+	s.run()
 }

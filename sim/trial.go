@@ -6,6 +6,7 @@ import (
 
 	"nova/core"
 	"nova/faults/boundaries"
+	"nova/internal/failures"
 	"nova/sim/world"
 )
 
@@ -35,6 +36,9 @@ func (s *Sim) BeginTrial() (end func()) {
 			s.tellWatcher(&Event{What: "trial", Text: "fails on a copy of the cluster", Trial: s.trial.events})
 		}
 		s.trial = nil
+		if !failures.IsPanicking() {
+			s.latestTrial = nil
+		}
 	}
 }
 

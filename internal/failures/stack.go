@@ -17,13 +17,24 @@ import (
 // the heading of the goroutine has labels:{"seed": "7"}. So have those of the goroutines that run starts. The
 // options, if there are any, are a second label.
 func UnderSeed(seed uint64, options string, run func()) {
-	showLabels()
 	labels := []string{"seed", strconv.FormatUint(seed, 10)}
 	if options != "" {
 		labels = append(labels, "with", options)
 	}
-	pprof.Do(context.Background(), pprof.Labels(labels...), func(context.Context) { run() })
+	Under(labels, run)
 }
+
+// Under is UnderSeed with any labels, given as pairs of a name and a value. If run panics, the labels stay for the
+// panic's dump. So a caller that recovers outside run must call ClearLabels.
+func Under(labels []string, run func()) {
+	showLabels()
+	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels(labels...)))
+	run()
+	ClearLabels()
+}
+
+// ClearLabels removes the labels of the calling goroutine.
+func ClearLabels() { pprof.SetGoroutineLabels(context.Background()) }
 
 // showLabels puts labels into stack dumps. Go 1.26 refuses this setting in a go:debug line. The user's settings
 // follow it, and so override it.
@@ -51,6 +62,21 @@ type Caller struct {
 
 // mostFrames bounds what is read of a stack.
 const mostFrames = 100
+
+// IsPanicking reports whether a panic has started the deferred function that calls it. It does not recover.
+func IsPanicking() bool {
+	const deferredAndItsCaller = 4 // The compiler may put a wrapper between them.
+	stack := make([]uintptr, deferredAndItsCaller)
+	frames := runtime.CallersFrames(stack[:runtime.Callers(2, stack)])
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if frame.Function == "runtime.gopanic" {
+			return true
+		}
+	}
+	return false
+}
 
 // PanicCallers returns the callers of the current panic, the innermost first, without those in Go's standard
 // library. Call it in the deferred function that recovers.

@@ -68,9 +68,12 @@ func (p Program) MissedTargets(r *Range, furtherFlags string) string {
 // Interrupted names the runs that a signal has left unfinished, each with the command that repeats it.
 func (p Program) Interrupted(unfinished []sim.Config) (text string) {
 	for _, c := range unfinished {
-		if FollowsFromFlags(&c) {
+		switch {
+		case FollowsFromFlags(&c):
 			text += fmt.Sprintf("Interrupted while seed %d was running. If it never ends, its log shows where it stops: %s replay %s\n", c.Seed, p, Arguments(c, nil))
-		} else {
+		case c.Tape != nil: // The seed says nothing about such a run.
+			text += "Interrupted during a run with a test's own choices.\n"
+		default:
 			text += fmt.Sprintf("Interrupted while seed %d was running with a test's own choices.\n", c.Seed)
 		}
 	}

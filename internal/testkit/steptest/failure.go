@@ -85,6 +85,7 @@ func underSeeds(seed uint64, property func(*rapid.T)) func(*rapid.T) {
 		}
 		hasPassed := false
 		defer func() {
+			failures.ClearLabels() // Rapid recovers every panic.
 			hasFailed = hasFailed || t.Failed()
 			isKnown = hasPassed || hasFailed // After a panic, rapid may skip the case or shrink it.
 			if !hasFailed {
