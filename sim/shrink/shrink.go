@@ -50,6 +50,10 @@ type Options struct {
 
 	// Stop ends the search when it is closed, as the end of the budget does; it may be nil.
 	Stop <-chan struct{}
+
+	// Improved gets the smallest record so far, with the checksum of its replay, whenever that has become smaller. A
+	// later run may kill the process. It may be nil.
+	Improved func(*record.Record)
 }
 
 // Size counts the lines of a record by what they say.
@@ -214,7 +218,7 @@ type search struct {
 	rng      *rand.Rand   // draws other runs
 	aims     []faults.Aim // make another run strike where the record's run was struck
 	runs     int
-	smallest int // the lines of the smallest record that was logged
+	smallest int // the lines of the smallest record that was reported
 
 	panicLine *string // of the first replay, which all others must share; nil: that has not ended
 	reduction
@@ -332,15 +336,7 @@ func (s *search) pass(f func()) {
 	}
 	s.dropUnused()
 	s.verifyBest()
-	s.logGain(s.best)
-}
-
-// logGain logs the size of a record if it is the smallest so far.
-func (s *search) logGain(r *record.Record) {
-	if size := SizeOf(r); s.options.Log != nil && size.lines() < s.smallest {
-		s.smallest = size.lines()
-		_, _ = fmt.Fprintf(s.options.Log, "after %s: %s\n", human.Count(s.runs, "run"), size)
-	}
+	s.reportGain()
 }
 
 // dropTail drops the lines that the replay had not reached when the law broke, and sets the end

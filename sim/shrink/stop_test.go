@@ -3,6 +3,7 @@ package shrink_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -20,7 +21,8 @@ func TestAStoppedSearchDoesNotWaitForARunThatNeverEnds(t *testing.T) {
 	for _, stuckRun := range []int{1, 2, 4} {
 		synctest.Test(t, func(t *testing.T) {
 			stop, runs := make(chan struct{}), 0
-			small, _, _, err := shrink.Shrink(rec, shrink.Options{Stop: stop, Scene: func(s *sim.Sim) {
+			var log strings.Builder
+			small, _, _, err := shrink.Shrink(rec, shrink.Options{Log: &log, Stop: stop, Scene: func(s *sim.Sim) {
 				if runs++; runs == stuckRun {
 					close(stop)
 					<-t.Context().Done()
@@ -28,6 +30,9 @@ func TestAStoppedSearchDoesNotWaitForARunThatNeverEnds(t *testing.T) {
 				}
 				scene(s)
 			}})
+			if strings.Count(log.String(), " was abandoned ") != 1 {
+				t.Errorf("run %d is stuck, and the log is:\n%s", stuckRun, &log)
+			}
 			if stuckRun == 1 {
 				if !errors.Is(err, context.Canceled) {
 					t.Errorf("without any replay, it returns %v", err)

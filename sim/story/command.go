@@ -64,7 +64,11 @@ func ShrinkRecord(out io.Writer, rec *record.Record, into string, budget time.Du
 
 // ShrinkRecordContext is ShrinkContext for a record that has no file.
 func ShrinkRecordContext(ctx context.Context, out io.Writer, rec *record.Record, into string, budget time.Duration, scene func(*sim.Sim)) error {
-	small, _, runs, err := shrinkWith(rec, shrink.Options{Scene: scene, Budget: budget, Log: out, Now: cputime.Now, Stop: ctx.Done()})
+	options := shrink.Options{Scene: scene, Budget: budget, Log: out, Now: cputime.Now, Stop: ctx.Done()}
+	if info, err := os.Lstat(into); err != nil || info.Mode().IsRegular() { // A pipe must get only one record.
+		options.Improved = func(r *record.Record) { _ = os.WriteFile(into, r.Encode(), 0o666) } // The last write reports an error.
+	}
+	small, _, runs, err := shrinkWith(rec, options)
 	if err != nil {
 		return err
 	}

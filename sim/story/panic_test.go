@@ -2,6 +2,7 @@ package story_test
 
 import (
 	"context"
+	"io"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -98,6 +99,18 @@ func TestThePanicOfAMachineHasItsJobAndItsCallers(t *testing.T) {
 			t.Errorf("the message must have only the cause and the line, and names no subject:\n%s", text)
 		}
 	}
+}
+
+func TestATrialThatHasEndedIsNotBlamedForAPanic(t *testing.T) {
+	text, _ := storyOf(t, func(s *sim.Sim) {
+		s.StartProcess(reader{bug: func(n int, _ core.Outcome) {
+			if n == 2 {
+				runInTrial(s, panicsAt(-1), 1)
+				panic("a bug")
+			}
+		}})
+	})
+	wantAll(t, text, "the job that panics is that of reader#1 (gc)")
 }
 
 func TestThePanicOfAJudgeIsBlamedOnNoMachine(t *testing.T) {
@@ -250,5 +263,30 @@ func TestAnInterruptedShrinkWritesItsBestRecord(t *testing.T) {
 	}))
 	if runs > 16 || len(short.Lines) >= len(long.Lines) || !strings.Contains(out, "was interrupted") || strings.Contains(out, "run out") {
 		t.Errorf("after %d runs, %d lines have become %d:\n%s", runs, len(long.Lines), len(short.Lines), out)
+	}
+}
+
+// Any run may kill the process, so the file must repeat the violation before each one.
+func TestAShrinkWritesItsBestRecordAsItImproves(t *testing.T) {
+	scene := afterFailures(func(s *sim.Sim, failed int) {
+		if failed > 0 {
+			s.BreakLaw(law.Acked, "a request has failed")
+		}
+	})
+	var plan faults.Plan
+	plan.Rate[faults.Dropped] = faults.Million / 2
+	long := record.Run(sim.Config{Plan: &plan, Effects: 200, Instant: true, Scene: scene}).Record
+	path, sizes := filepath.Join(t.TempDir(), "short"), map[int]bool{}
+	err := story.ShrinkRecord(io.Discard, long, path, time.Minute, func(s *sim.Sim) {
+		if kept, err := record.Read(path); err == nil && s.Watch == nil { // The story's run comes after the search.
+			sizes[len(kept.Lines)] = true
+			if x := record.Replay(kept, scene, nil); !x.Identical || !x.Same {
+				t.Errorf("the record of %d lines does not repeat: %s", len(kept.Lines), x.Says())
+			}
+		}
+		scene(s)
+	})
+	if err != nil || len(sizes) < 2 {
+		t.Errorf("during the search the file has had these numbers of lines: %v: %v", sizes, err)
 	}
 }
