@@ -24,6 +24,8 @@ type Command struct {
 	Total       time.Duration // take all worlds in turn, a little of each at a time, until a law breaks or so much processor time is used
 	Parallel    int           // worlds at the same time; 0: one
 	Trace       int           // last lines of the way to a breach to print; 0: 60
+
+	running sync.Map // has the names of the worlds that are being searched
 }
 
 // What a command can end with.
@@ -35,7 +37,7 @@ var (
 // Do searches the small worlds and prints a line for each. After exhaustive searches of
 // several it prints a last line for all of them. For a breach it prints the way there, and a
 // line `broken: law=N seed=N effects=N what` for programs. Do fails with ErrBroken if a law
-// breaks, and with ErrCount if an exhaustive search finds another number of states than
+// breaks or a search panics, and with ErrCount if an exhaustive search finds another number of states than
 // SmallWorld.States.
 func (c *Command) Do(out io.Writer) error {
 	worlds, err := c.worlds()
@@ -122,7 +124,11 @@ func (c *Command) alternate(worlds []*SmallWorld, out io.Writer) error {
 		unfinished := false
 		for i, w := range worlds {
 			if c.Strategy == Exhaustive {
-				r := Search(w, Options{NoReduction: c.NoReduction, Limit: 20_000 << (2 * round)})
+				var r *Result
+				if text, err := c.guarded(w, 0, func() { r = Search(w, Options{NoReduction: c.NoReduction, Limit: 20_000 << (2 * round)}) }); err != nil {
+					_, _ = fmt.Fprint(out, text)
+					return err
+				}
 				runs, effects, unfinished = runs+uint64(r.States), effects+int64(r.Edges), unfinished || !r.Exhausted
 				if r.Breach != nil {
 					text, err := c.report(r.String(), w, r.Breach, r.Trace, runs, effects)
@@ -134,7 +140,12 @@ func (c *Command) alternate(worlds []*SmallWorld, out io.Writer) error {
 			if unfinished = true; known[i] == nil {
 				known[i] = newTables(w, newFootprints(w.horizon))
 			}
-			r := Walk(w, WalkOptions{Strategy: c.Strategy, Seed: c.Seed<<32 | round<<8 | uint64(i), Budget: timeSlice, tables: known[i]})
+			var r *WalkResult
+			o := WalkOptions{Strategy: c.Strategy, Seed: c.Seed<<32 | round<<8 | uint64(i), Budget: timeSlice, tables: known[i]}
+			if text, err := c.guarded(w, o.Seed, func() { r = Walk(w, o) }); err != nil {
+				_, _ = fmt.Fprint(out, text)
+				return err
+			}
 			runs, effects = runs+uint64(r.Runs), effects+r.Effects
 			if r.Breach != nil {
 				text, err := c.report(r.String(), w, r.Breach, r.Trace, runs, effects)
@@ -158,11 +169,17 @@ func (c *Command) searchWorld(w *SmallWorld) (string, *Result, error) {
 		if o.Runs == 0 && o.Budget == 0 {
 			o.Budget = 10 * time.Second
 		}
-		r := Walk(w, o)
+		var r *WalkResult
+		if text, err := c.guarded(w, o.Seed, func() { r = Walk(w, o) }); err != nil {
+			return text, nil, err
+		}
 		text, err := c.report(r.String(), w, r.Breach, r.Trace, uint64(r.Runs), r.Effects)
 		return text, nil, err
 	}
-	r := Search(w, Options{NoReduction: c.NoReduction, Limit: c.Limit})
+	var r *Result
+	if text, err := c.guarded(w, 0, func() { r = Search(w, Options{NoReduction: c.NoReduction, Limit: c.Limit}) }); err != nil {
+		return text, nil, err
+	}
 	text, err := c.report(r.String(), w, r.Breach, r.Trace, uint64(r.States), int64(r.Edges))
 	if err == nil && r.Exhausted && !c.NoReduction && r.States != w.States {
 		err = fmt.Errorf("%w: %s has %d states, and had %d: find out what has changed, then run make regenerate", ErrCount, w.Name, r.States, w.States)

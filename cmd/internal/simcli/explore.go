@@ -59,6 +59,9 @@ a model's number of states differs from the recorded one.`,
 			}
 			worlds := cmp.Or(strings.Join(o.Worlds, ", "), "all bounded models")
 			err = unlessInterrupted(ctx, "searching "+worlds, func() error { return o.Do(out) })
+			if running := o.Running(); running != nil {
+				return fmt.Errorf("%w while searching %s", errInterrupted, strings.Join(running, ", "))
+			}
 			if errors.Is(err, explore.ErrBroken) || errors.Is(err, explore.ErrCount) {
 				return cli.Fail(c, err)
 			}
