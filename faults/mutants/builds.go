@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"syscall"
+	"time"
 )
 
 // Builds are binaries of the simulator with planted bugs: one with all bugs that can be planted
@@ -47,10 +49,16 @@ type Awake struct {
 	Env    string // "": it is the only bug in it
 }
 
-// Command returns a run of the simulator, in the module's root.
+// dumpWait is how long a process may take to dump its stacks, before it is killed.
+const dumpWait = 30 * time.Second
+
+// Command returns a run of the simulator, in the module's root. If the context ends, the process dumps its stacks,
+// which name the seed that is running.
 func (a Awake) Command(ctx context.Context, root string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, a.Binary, args...)
 	cmd.Dir = root
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) }
+	cmd.WaitDelay = dumpWait
 	if a.Env != "" {
 		cmd.Env = append(cmd.Environ(), a.Env)
 	}

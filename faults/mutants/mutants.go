@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"nova/faults"
+	"nova/internal/failures"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -296,6 +297,9 @@ func runSimulator(cmd *exec.Cmd) (s simulated) {
 	}
 	if s.err != nil && len(s.broken) == 0 {
 		s.why = lastLines(stderr.String(), 12)
+		if seed, isNamed := failures.SeedIn(stderr.String()); isNamed {
+			s.why = strings.TrimSpace(fmt.Sprintf("seed %d did not end\n%s", seed, failures.MessageIn(stderr.String())))
+		}
 	}
 	return s
 }

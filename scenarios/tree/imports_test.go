@@ -78,7 +78,7 @@ var layers = []layer{
 	{folder: memstores, may: []string{"core/...", "internal/provider", "prod/exec", "prod/s3store", "sim/checks", "sim/world"}, foreign: []string{"k8s.io/utils"}},
 	{folder: "internal/newcluster", may: []string{"core", "core/format", "core/keys"}},
 	{folder: "internal/model", pure: true},
-	{folder: "faults/mutants", may: []string{"core/...", "faults/..."}, tests: []string{"internal/components", "sim"}},
+	{folder: "faults/mutants", may: []string{"internal/failures", "core/...", "faults/..."}, tests: []string{"internal/components", "sim"}},
 	{folder: "faults/...", may: []string{"core/...", "faults/..."}},
 	{folder: "sim/world", may: []string{"core/..."}, foreign: []string{"github.com/tidwall/btree"}},
 	{folder: "sim", may: []string{"internal/failures", "internal/human", "internal/shipped", "core/...", "core/plain", "faults/...", "sim/world"}, tests: []string{"internal/simrun", "sim/..."}},
