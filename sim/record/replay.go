@@ -16,7 +16,8 @@ type Replayed struct {
 }
 
 // Replay runs a record again: from its tape, and if this gives another run by now, by identity.
-// If log is not nil, it gets the log of the run that is reported.
+// If log is not nil, it gets the log of the run that is reported. That is the replay by identity, unless only
+// the tape repeats the run: then the tape's log follows.
 func Replay(rec *Record, scene func(*sim.Sim), log io.Writer) *Replayed {
 	return Watched(rec, scene, log, nil, nil)
 }
@@ -32,16 +33,29 @@ func Watched(rec *Record, scene func(*sim.Sim), log io.Writer, watch func(*sim.E
 		c.Log, c.Watch, c.States = log, watch, states
 		return c
 	}
+	var byIdentity *Replayed
+	if log != nil && watch == nil { // The log comes first, because any run may never end, or kill the process.
+		byIdentity = same(Repeat(rec, heard(sim.Config{Scene: scene})))
+		if byIdentity.Identical {
+			return byIdentity
+		}
+	}
 	if rec.Tape != nil {
 		plan, dials := rec.Plan, rec.Dials
 		c := sim.Config{Seed: rec.Seed, Plan: &plan, Tape: rec.Tape, Dials: &dials, Effects: rec.Effects, Instant: rec.Instant, Scene: scene, Origin: rec.Origin}
 		c.Options = rec.options()
 		if x := same(&Report{Report: sim.Guarded(c)}); x.Identical {
+			if byIdentity != nil {
+				_, _ = io.WriteString(log, "The events above differ from the record's. Its tape repeats them exactly:\n") // A log's errors are ignored.
+			}
 			if log != nil || watch != nil {
 				sim.Guarded(heard(c))
 			}
 			return x
 		}
+	}
+	if byIdentity != nil {
+		return byIdentity
 	}
 	return same(Repeat(rec, heard(sim.Config{Scene: scene})))
 }

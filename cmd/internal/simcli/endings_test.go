@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,6 +14,7 @@ import (
 	"nova/core/law"
 	"nova/internal/simrun"
 	"nova/sim"
+	"nova/sim/record"
 )
 
 // buggySeeds returns runs of unequal length. Seeds 3 and 5 violate an invariant, and one seed ends only with the test.
@@ -63,4 +66,37 @@ func TestAnInterruptedRangeNamesItsSeedsAndKeepsItsFailures(t *testing.T) {
 			t.Errorf("it ends with %v, and prints:\n%s", err, &out)
 		}
 	})
+}
+
+func TestViolationsBehindAStuckSeedArePrintedEarlyAndDoNotDelayASignal(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		o := simRun{parallel: 2, all: true, page: filepath.Join(dir, "page"), records: simrun.Records{Dir: dir}}
+		var out, errs strings.Builder
+		err := o.seeds(ctx, &out, &errs, buggySeeds(t, 2), 0, 10)
+		if early := errs.String(); strings.Count(early, "FAIL: ") != 1 || !strings.Contains(early, "nova sim replay 3\n") {
+			t.Errorf("before the signal it prints:\n%s", early)
+		}
+		files, _ := os.ReadDir(dir)
+		if !errors.Is(err, errInterrupted) || len(files) != 1 || !strings.Contains(out.String(), "nova sim replay 5\n") {
+			t.Errorf("it ends with %v, leaves %v, and prints:\n%s", err, files, &out)
+		}
+	})
+}
+
+// If a run never ends, it is the first one.
+func TestTheFirstRunOfAReplayHasTheLog(t *testing.T) {
+	var logged []bool
+	cfg := sim.Config{Scene: func(s *sim.Sim) { logged = append(logged, s.Log != nil) }}
+	rec := record.Run(cfg).Record
+	logged = nil
+	if x := record.Replay(rec, cfg.Scene, io.Discard); !x.Identical || !logged[0] {
+		t.Errorf("of a record, these runs have the log: %v: %s", logged, x.Says())
+	}
+	logged = nil
+	if err := replaySeed(io.Discard, cfg, true, filepath.Join(t.TempDir(), "page"), ""); err != nil || !logged[0] {
+		t.Errorf("of a seed, these runs have the log: %v: %v", logged, err)
+	}
 }

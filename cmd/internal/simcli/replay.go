@@ -102,24 +102,31 @@ It exits with 1 if an invariant is violated, the guard objects, or a machine div
 }
 
 // replaySeed runs a seed. It prints the log, or an overview if the run is written to a file.
+// The log comes first, because the run may never end.
 func replaySeed(out io.Writer, cfg sim.Config, log bool, page, picture string) error {
-	if page+picture != "" {
-		var overview story.Overview
-		watched := cfg
-		watched.Watch = overview.Watch
-		r := record.Run(watched)
-		if _, err := io.WriteString(out, overview.Text(r.Report)); err != nil {
-			return err
-		}
-		switch err := writePages(out, page, picture, r.Record); {
-		case err == nil && !log && r.Breach != nil:
-			return cli.Exit(1)
-		case err != nil || !log:
-			return err
+	if log || page+picture == "" {
+		logged := cfg
+		logged.Log = withHeading(out)
+		r := sim.Guarded(logged)
+		if page+picture == "" {
+			return verdictOf(out, r)
 		}
 	}
-	cfg.Log = withHeading(out)
-	return verdictOf(out, sim.Guarded(cfg))
+	var overview story.Overview
+	cfg.Watch = overview.Watch
+	r := record.Run(cfg)
+	if _, err := io.WriteString(out, overview.Text(r.Report)); err != nil {
+		return err
+	}
+	switch err := writePages(out, page, picture, r.Record); {
+	case err != nil:
+		return err
+	case log:
+		return verdictOf(out, r.Report)
+	case r.Breach != nil:
+		return cli.Exit(1)
+	}
+	return nil
 }
 
 // withHeading begins a log. The log has no buffer, so that its last line is there if the run never ends or kills the process.
@@ -134,6 +141,10 @@ func replayFile(out io.Writer, path string, log, tell bool, page, picture string
 	if log {
 		events = withHeading(out)
 	}
+	verdict := story.Replay(out, events, path, replay.Scene) // The log comes first, because the run may never end.
+	if verdict != nil && !errors.Is(verdict, story.ErrBroken) {
+		return verdict
+	}
 	if page+picture != "" {
 		rec, err := record.Read(path)
 		if err == nil {
@@ -143,9 +154,8 @@ func replayFile(out io.Writer, path string, log, tell bool, page, picture string
 			return err
 		}
 	}
-	err := story.Replay(out, events, path, replay.Scene)
-	if !errors.Is(err, story.ErrBroken) {
-		return err
+	if verdict == nil {
+		return nil
 	}
 	if tell {
 		if err := tellStory(out, path); err != nil {
@@ -202,7 +212,7 @@ func newSimShrink() *cobra.Command {
 		Long: `Removes faults, actors, requests, restarts and reorderings from the record of a failing
 run, for as long as the same invariant is violated, or the same line panics. It writes the
 smaller record, and prints the history of the affected object in at most 20 lines. Ctrl-C
-ends the search early, and the smallest record so far is written.
+ends the search early. The file has the smallest record so far, even if a run kills the process.
 
 FILE may also be an incident file of nova incident get. Use the build that wrote it: the
 record then fails until the bug is fixed, and is ready for scenarios/regress.`,

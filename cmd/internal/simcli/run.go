@@ -12,6 +12,7 @@ import (
 
 	"nova/cmd/internal/cli"
 	"nova/faults"
+	"nova/internal/failures"
 	"nova/internal/human"
 	"nova/internal/simrun"
 	"nova/sim"
@@ -67,7 +68,7 @@ seeds search for it first. Of so many seeds, 3% must crash at each row of the cr
 	f.BoolVar(&o.counters, "counters", false, "also print every counter, and with --cover every exemption")
 	f.StringVar(&o.records.Dir, "record", o.records.Dir, "the folder into which the record of a failing run is written (empty: nowhere)")
 	f.StringVar(&o.page, "html", "", "write a run as a page: the first that fails, else the last")
-	f.IntVar(&o.parallel, "parallel", o.parallel, "seeds to run in parallel; the output does not depend on it")
+	f.IntVar(&o.parallel, "parallel", o.parallel, "seeds to run in parallel; standard output does not depend on it")
 	f.BoolVar(&o.progress, "progress", false, "print progress to standard error")
 	f.StringVar(&o.records.Mutant, "planted", "", "the name of the mutant in this build, for the record")
 	flags.register(f)
@@ -123,7 +124,11 @@ func brokenLines(c *sim.Config, r *sim.Report) string {
 	return text
 }
 
-// seeds runs seeds in order.
+// mostEarlyKinds bounds the kinds of violation that are printed before their turn.
+const mostEarlyKinds = 5
+
+// seeds runs seeds in order. The first violation of a kind also goes to errs if it has to wait for an earlier seed,
+// which may never end, or kill the process.
 func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config, from, to uint64) error {
 	cfg.Seed, cfg.Cover = from, o.cover || o.counters || !o.terse
 	result := rangeResult{Range: simrun.Range{Config: cfg, From: from, To: to}}
@@ -134,6 +139,9 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 		var path string
 		if run.Report.Breach != nil {
 			path, failed = o.reportViolation(out, run)
+			if ctx.Err() != nil { // Recording repeats a run, and many may be waiting. Their commands name their seeds.
+				o.records.Dir = ""
+			}
 		}
 		if result.Broken == 0 {
 			result.shown, result.record = run, path
@@ -143,9 +151,21 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 		p.ran(&result.reached.Sum, result.Broken)
 		return goes()
 	}
+	kinds := map[string]bool{} // of the violations so far
+	ended := func(run simrun.Run) {
+		if run.Report.Breach == nil || len(kinds) == mostEarlyKinds || ctx.Err() != nil {
+			return
+		}
+		kind, awaited := failures.Kind(run.Report.Breach.String()), from+uint64(result.Runs)
+		if !kinds[kind] && run.Config.Seed != awaited {
+			p.end()
+			_, _ = fmt.Fprintf(errs, "While seed %d is still running:\n%s%s", awaited, simrun.Violation(run), o.program().Commands(run, ""))
+		}
+		kinds[kind] = true
+	}
 	sim.CollectSeldom()
 	runner := simrun.Runner{Parallel: o.parallel}
-	runner.Each(ctx, cfg, to-from, nil, take)
+	runner.Each(ctx, cfg, to-from, ended, take)
 	if o.cover && goes() {
 		result.reached.Steer(cfg, func(c sim.Config) {
 			if goes() {
@@ -167,7 +187,7 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 // conclude writes the page, and prints the verdict on a range.
 func (o *simRun) conclude(ctx context.Context, out io.Writer, result *rangeResult) error {
 	cfg := &result.Config
-	if o.page != "" && result.Runs > 0 {
+	if o.page != "" && result.Runs > 0 && ctx.Err() == nil {
 		if err := writePage(out, o.page, record.Run(result.shown.Config).Record); err != nil {
 			return err
 		}
