@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -204,6 +205,9 @@ func TestRandomPlans(t *testing.T) {
 	if err := flag.Set("rapid.checks", strconv.Itoa(runs)); err != nil {
 		t.Fatal(err)
 	}
+	// Rapid prints its seed only if the property fails, and Go discards a test's log if a run never ends.
+	again := fmt.Sprintf("go test ./sim -v -run '^TestRandomPlans$' -random %d -rapid.seed %s", runs, fixRapidSeed(t))
+	fmt.Println("These random plans are those of:", again)
 	rapid.Check(t, func(t *rapid.T) {
 		// Each kind that is on has any rate at which work still gets done.
 		p := faults.Plan{}
@@ -223,9 +227,21 @@ func TestRandomPlans(t *testing.T) {
 		}
 		if run := runner.Run(c); run.Report.Breach != nil {
 			found.announce(test, run)
-			test.Errorf("The plan %q has violated an invariant, as printed above. The further tests of seeds are skipped.", p)
+			test.Errorf("The plan %q has violated an invariant, as printed above. The further tests of seeds are skipped. Repeat it: %s", p, again)
 		}
 	})
+}
+
+// fixRapidSeed returns rapid's seed. If none was given, it draws one that lasts until the test ends.
+func fixRapidSeed(t *testing.T) string {
+	seed := flag.Lookup("rapid.seed").Value
+	if seed.String() == "0" {
+		t.Cleanup(func() { _ = seed.Set("0") }) // It had this value before.
+		if err := seed.Set(strconv.FormatUint(1+rand.Uint64N(1<<48), 10)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return seed.String()
 }
 
 // highestRate returns the highest rate at which a seed draws a kind: work still gets done then.

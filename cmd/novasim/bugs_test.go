@@ -136,8 +136,16 @@ func TestAMistakeInADutyReachesItsUser(t *testing.T) {
 			commands := find(t, string(out), `Repeat it: +go run \./cmd/(.*)\nShrink it to its cause: go run \./cmd/novasim shrink (.*)\n`)
 			find(t, b.output(t, bug, commands[0]), "^identical: it violates")
 			files, _ := os.ReadDir(records)
-			if strings.Count(string(out), "\n") >= 80 || len(files) > 5 {
-				t.Errorf("with the bug %s it leaves %d records, and prints:\n%s", bug, len(files), out)
+			var bytes int64
+			for _, file := range files {
+				info, err := file.Info()
+				if err != nil {
+					t.Fatal(err)
+				}
+				bytes += info.Size()
+			}
+			if strings.Count(string(out), "\n") >= 80 || len(files) > 5 || bytes >= 20e6 {
+				t.Errorf("with the bug %s it leaves %d records of %d bytes, and prints:\n%s", bug, len(files), bytes, out)
 			}
 		}
 	})
