@@ -116,9 +116,10 @@ func ownerOfMarker(key string) (o owner, ok bool) {
 		return ownerInChain(d.Star, d.Epoch, 0), true
 	case keys.Teardown, keys.Retention:
 		return owner{unit: d.Stream}, true
+	default:
+		at, err := keys.ParseSettled(d.Object)
+		return owner{unit: at.Stream}, err == nil
 	}
-	at, err := keys.ParseSettled(d.Object)
-	return owner{unit: at.Stream}, err == nil
 }
 
 // judgeAll judges part after part, as many together as are small enough. A small cluster is

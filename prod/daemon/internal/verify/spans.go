@@ -181,7 +181,8 @@ func (l *look) judgeSlots(chains chainRows, group []*finding) error {
 		for n := range evaluated {
 			l.evaluated[n] += evaluated[n] - counted[n]
 		}
-		counted, counted[law.Bytes] = evaluated, 0 // A further judge has the same slots, and other spans.
+		counted = evaluated
+		counted[law.Bytes] = 0 // A further judge has the same slots, and other spans.
 	}
 	return nil
 }
