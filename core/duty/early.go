@@ -27,6 +27,8 @@ type earlyRewrite struct {
 
 	leastSinceRound int64 // of the metastore's use, since chains were last ripened
 
+	failed failedSamples
+
 	from     string                     // where the next page of markers begins
 	chain    uint64                     // epoch of the last backlog
 	backlogs core.Results[plan.Backlog] // in the order of the markers
@@ -108,7 +110,7 @@ func (d *earlyRewrite) Step(t core.Turn, e *core.Env) {
 			return
 		}
 		if v != core.Done {
-			*d = earlyRewrite{}
+			*d = earlyRewrite{failed: d.failed}
 		}
 	}
 }
@@ -174,7 +176,8 @@ func (d *earlyRewrite) readCheckpoints(t core.Turn, e *core.Env) bool {
 			if !d.sample.run(t, e, backlog) {
 				return false
 			}
-			d.postpone(t.Now, e, d.sample.read)
+			d.postpone(t.Now, e, len(backlog.SlotsToSample(&e.Dials)))
+			backlog.DiscountLargeChunks(d.failed.shares(t.Now, &e.Dials, &d.sample))
 			d.sample, d.sampled = footerSample{}, true
 		}
 		if !backlog.NeedsCheckpoint(&e.Dials) {
@@ -195,6 +198,7 @@ func (d *earlyRewrite) readCheckpoints(t core.Turn, e *core.Env) bool {
 
 // choose ends the survey.
 func (d *earlyRewrite) choose(e *core.Env) earlyStep {
+	d.failed.endSurvey()
 	for i := range d.backlogs.Len() {
 		d.backlogs.At(i).Correct(d.space, d.space.InUse-d.leastSinceRound)
 	}

@@ -1,6 +1,8 @@
 package duty
 
 import (
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -8,14 +10,14 @@ import (
 	"nova/core/protocol"
 )
 
-// footerSample reads some footers of a backlog that seems to fill the fetch cache, and takes the large chunks
-// out of its count. A slot that cannot be read is left out of the sample: its rewrite reports any damage.
+// footerSample reads some footers of a backlog that seems to fill the fetch cache, to find how much of it is
+// large chunks. A slot that cannot be read is left out of the sample: its rewrite reports any damage.
 type footerSample struct {
 	task
 	stores []core.Store // of the chain; immutable
 	reads  core.Group[protocol.ReadSlot]
-	shares int64 // the sum of plan.LargeShare
-	read   int   // footers
+	shares []int64 // the plan.LargeShare of each footer that was read; immutable
+	unsure bool    // an answer was indefinite
 }
 
 // run reports whether it has finished.
@@ -26,21 +28,48 @@ func (s *footerSample) run(t core.Turn, e *core.Env, backlog *plan.Backlog) bool
 	}
 	first, _ := keys.ParseDue(backlog.From) // The survey has parsed it.
 	if s.stores == nil {
-		chain, v := read(&s.task, t, keys.ChainConst(first.Star, first.Epoch), format.DecodeChainConst)
-		if v != core.Done {
+		chain, v := lookup(&s.task, t, keys.ChainConst(first.Star, first.Epoch), format.DecodeChainConst)
+		if v != core.Done || chain.Rev == 0 {
+			s.unsure = v == core.Again
 			return v != core.Working
 		}
 		s.stores = chain.Val.Stores
 	}
-	if !s.reads.Run(t, len(slots), e.Dials.FootersAbreast, func(i int, r *protocol.ReadSlot, t core.Turn) bool {
+	return s.reads.Run(t, len(slots), e.Dials.FootersAbreast, func(i int, r *protocol.ReadSlot, t core.Turn) bool {
 		v := r.Step(t, e, s.stores, keys.Slot(first.Star, first.Epoch, slots[i]), format.FooterWindow{})
 		if v == core.Done && !r.Gone {
-			s.shares, s.read = s.shares+plan.LargeShare(&e.Dials, r.Footer, r.Window), s.read+1
+			s.shares = append(slices.Clip(s.shares), plan.LargeShare(&e.Dials, r.Footer, r.Window))
 		}
+		s.unsure = s.unsure || v == core.Again
 		return v != core.Working
-	}) {
-		return false
+	})
+}
+
+// failedSamples tracks the surveys in which a sample got no footer, and might get one at another try. A round cannot
+// be taken back, so such a sample causes none at first. After plan.BetweenRounds the markers alone decide, since
+// the rewrites of other slots may work.
+type failedSamples struct {
+	since    core.Ms // each survey has had one; 0: the last had none
+	inSurvey bool    // the current one has
+}
+
+// shares returns the shares by which to judge the backlog of a finished sample.
+func (f *failedSamples) shares(now core.Ms, d *core.Dials, s *footerSample) []int64 {
+	if len(s.shares) > 0 || !s.unsure {
+		return s.shares
 	}
-	backlog.DiscountLargeChunks(s.shares, s.read)
-	return true
+	if f.inSurvey = true; f.since == 0 || f.since > now {
+		f.since = now
+	}
+	if now >= f.since+plan.BetweenRounds(d) {
+		return nil
+	}
+	return []int64{plan.WholeShare}
+}
+
+func (f *failedSamples) endSurvey() {
+	if !f.inSurvey {
+		f.since = 0
+	}
+	f.inSurvey = false
 }

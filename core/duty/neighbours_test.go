@@ -70,3 +70,29 @@ func TestRetentionComesOnceForAPageOfSpanRows(t *testing.T) {
 		t.Errorf("the duty comes as the rows of the minutes %v expire, want %v", passes, want)
 	}
 }
+
+// The policy is 20 hours, and the age cap 24. The second record expires after 21 hours, its page after 39, and its
+// batch is rewritten after 25.
+func TestRetentionComesBeforeARewriteWouldCopyExpiredRows(t *testing.T) {
+	const minute, hour = 60_000, 3_600_000
+	for policy, want := range map[core.Ms]core.Ms{
+		20 * hour:        25*hour - 5*minute,
+		24*hour - minute: 25*hour - minute,
+		24 * hour:        43 * hour, // The rewrite comes first.
+	} {
+		l := newLab(t)
+		l.create(1, policy)
+		l.mintChain("s", 1, core.Standard)
+		began := l.Now
+		for _, at := range []core.Ms{0, hour, 19 * hour} {
+			l.Now = began + at
+			l.addBatch("s", 1, false, []append1{{1, 1}})
+		}
+		l.Now = began + policy
+		l.armRetention(1)
+		l.retention().RunUntilWait()
+		if due, _ := keys.ParseDue(l.Keys("due/retention/")[0]); due.At-began != want {
+			t.Errorf("with a policy of %d minutes, the duty comes back in minute %d, want %d", policy/minute, (due.At-began)/minute, want/minute)
+		}
+	}
+}

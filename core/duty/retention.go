@@ -33,7 +33,8 @@ import (
 //   - retentionShedEntries drops what lies below the point from the catalog row that straddles it:
 //     { stream@, ref@ ; +ref, +due/reap for each object that loses records }.
 //   - retentionComeBack ends the run for a current policy:
-//     { M@, stream@ ; −M, +M at the next expiry }. Of span rows that is the expiry of a whole page.
+//     { M@, stream@ ; −M, +M at the next expiry }. Of span rows that is the expiry of a whole page,
+//     or a time shortly before their age cap.
 //   - retentionResolve ends any other: { M@ ; −M }. It also arms a trim's marker if a span row still
 //     has trimmed chunks (F23), or if M's policy was replaced, which may have left refs below the
 //     watermark.
@@ -371,7 +372,18 @@ func (d *Retention) nextExpiry(now core.Ms, dials *core.Dials) core.Ms {
 		next = max(plan.NextExpiry(&d.rest.Ref, maxAge), now+1)
 	}
 	if len(d.rest.Spans) > 0 { // A quiet stream has a row for each append. Dropping one frees no slot, and reads hide it.
-		next = max(next, d.pageNewest+maxAge)
+		next = max(next, d.spansExpiry(dials))
 	}
 	return min(next, now+dials.RetentionWait(next-now))
+}
+
+// spansExpiry is when the page of span rows has expired. If the first row expires before its age cap, that is shortly
+// before the cap at the latest, because the rewrite copies whatever lies above the watermark.
+func (d *Retention) spansExpiry(dials *core.Dials) core.Ms {
+	maxAge, ageCap := d.stream.Val.MaxAge, dials.AgeCap[d.rest.Class]
+	page, rewrite := d.pageNewest+maxAge, d.rest.Spans[0].Chunk.Newest+ageCap
+	if plan.NextExpiry(&d.rest.Ref, maxAge) < rewrite {
+		return min(page, rewrite-min(dials.Linger[d.rest.Class], ageCap/4))
+	}
+	return page
 }

@@ -264,15 +264,19 @@ func (d *Teardown) stepForChain() teardownStep {
 }
 
 // nextLook is when a gated walk comes back. The walks that share a round come back one by one, as
-// their streams were deleted. None waits beyond the age cap, at which the gate opens without a round,
-// nor beyond plan.BetweenRounds: with a longer erasure delay, another cause usually begins the round.
+// their streams were deleted. None waits beyond the age cap, at which the gate opens without a round.
+// A longer erasure delay than plan.BetweenRounds is waited in steps, of which the last ends with the delay.
 func (d *Teardown) nextLook(now core.Ms, e *core.Env) core.Ms {
 	retry := now + e.Dials.GateRetry
 	if !d.awaitsRound {
 		return retry
 	}
-	wait := min(plan.ErasureDelay(&e.Dials), plan.BetweenRounds(&e.Dials), slices.Max(e.Dials.AgeCap[:]))
-	return max(retry, min(now, d.stream.Val.DeletedAt)+wait)
+	wait := min(plan.ErasureDelay(&e.Dials), slices.Max(e.Dials.AgeCap[:]))
+	from, longest := min(now, d.stream.Val.DeletedAt), plan.BetweenRounds(&e.Dials)
+	if left := from + wait - now; left > longest {
+		from, wait = now, min(longest, left/2)
+	}
+	return max(retry, from+wait)
 }
 
 // scanMarkers returns the read of the next batch markers to ripen.

@@ -9,9 +9,10 @@ import (
 
 // markerSearch finds the date of a deleted stream's retention marker, which no row holds.
 //
-// The marker is due as the stream's first ref expires. A rewrite merges that ref with later ones,
+// The marker is usually due as the stream's first ref expires. A rewrite merges that ref with later ones,
 // and leaves the marker as it is. Then the search reads the queue, from the expiry of the stream's
-// first record. A marker that it misses goes at its date.
+// first record. It misses a marker that a pass has dated by a page of span rows, since the refs do not
+// say where that page ended. A marker that it misses goes at its date, at most one policy later.
 type markerSearch struct {
 	task
 	date      core.Ms // the best guess so far; 0: the stream has no ref, or no policy

@@ -53,6 +53,24 @@ func TestTheErasureDelayDecidesWhenADeletionBeginsARound(t *testing.T) {
 	}
 }
 
+func TestAWaitingDeletionLooksSeldomAndLastAtTheEndOfItsDelay(t *testing.T) {
+	const minute, deleted = 60_000, 1_000_000
+	for delay, want := range map[core.Ms][]core.Ms{30: {30}, 32: {16, 32}, 120: {30, 60, 90, 120}, 124: {30, 60, 90, 107, 124}} {
+		e := core.Env{Dials: core.SpecDials()}
+		e.Dials.ErasureDelay = delay * minute
+		d := Teardown{awaitsRound: true}
+		d.stream.Val.DeletedAt = deleted
+		var looks []core.Ms
+		for now := core.Ms(deleted); now < deleted+delay*minute; {
+			now = d.nextLook(now, &e)
+			looks = append(looks, (now-deleted)/minute)
+		}
+		if !slices.Equal(looks, want) {
+			t.Errorf("with a delay of %d minutes, the teardown comes back after %v, want %v", delay, looks, want)
+		}
+	}
+}
+
 // noteCauses returns a machine that also lists the cause of each round that it begins.
 func noteCauses(causes *[]string, step machinetest.Step) machinetest.Step {
 	return func(t core.Turn, e *core.Env) bool {

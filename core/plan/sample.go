@@ -48,17 +48,25 @@ func (l *Backlog) SlotsToSample(d *core.Dials) []uint64 {
 	return l.sample.slots
 }
 
-// wholeShare is the LargeShare of a slot without a small range.
-const wholeShare = 1 << 16
+// WholeShare is the LargeShare of a slot without a small range.
+const WholeShare = 1 << 16
 
 // LargeShare returns which part of a slot's records lies before its small range, in 65,536ths.
 func LargeShare(d *core.Dials, footer format.Footer, window format.FooterWindow) int64 {
-	return SmallRangeStart(d, footer) * wholeShare / max(window.Off, 1)
+	return SmallRangeStart(d, footer) * WholeShare / max(window.Off, 1)
 }
 
-// DiscountLargeChunks takes from Staged what the fetch cache will not hold. The sum is of the shares of so many slots.
-func (l *Backlog) DiscountLargeChunks(sum int64, slots int) {
-	if slots > 0 {
-		l.Staged -= l.sample.bytes * (sum / int64(slots)) / wholeShare
+// DiscountLargeChunks takes from Staged what the fetch cache will not hold, given the shares of the sampled slots.
+// Of eight or more it leaves out the lowest: one unusual slot would count for up to an eighth of all bytes.
+func (l *Backlog) DiscountLargeChunks(shares []int64) {
+	if len(shares) >= mostSamples/2 {
+		shares = slices.Sorted(slices.Values(shares))[1:]
+	}
+	var sum int64
+	for _, share := range shares {
+		sum += share
+	}
+	if slots := int64(len(shares)); slots > 0 {
+		l.Staged -= l.sample.bytes * (sum / slots) / WholeShare
 	}
 }
