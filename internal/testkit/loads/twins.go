@@ -2,6 +2,7 @@ package loads
 
 import (
 	"cmp"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -99,27 +100,47 @@ type Cost struct {
 	// count at the price of the others, so it does not matter just when the last round came.
 	Rewrites float64
 
+	others []otherStream // of the later groups
+
 	// For each append; 0: not counted.
 	RefsRead, Transactions float64
+}
+
+type otherStream struct{ appended, rewritten totals }
+
+// judgeNeighbour allows each stream of the neighbour an output in each round of the quiet streams, for each half of the
+// size trigger, and for each 512 appends.
+func (c *Cost) judgeNeighbour(all *figures) {
+	const spreadSlots = 512
+	var outputs, allowed int64
+	for _, s := range c.others {
+		outputs += s.rewritten.objects
+		allowed += int64(math.Ceil(c.Rewrites)) + 2*s.appended.bytes/sizeTrigger + s.appended.chunks/spreadSlots
+	}
+	all.atMost("outputs of the neighbour", float64(outputs), float64(allowed))
 }
 
 // cost returns what the run has cost.
 func (j *Judge) cost(sent Requests) Cost {
 	var outputs, appended, rewritten int64
+	var others []otherStream
 	for _, h := range j.streams {
 		if h.group == 0 {
 			outputs, appended, rewritten = outputs+h.rewritten.objects, appended+int64(h.Records), rewritten+int64(h.rewrittenEnd)
+		} else {
+			others = append(others, otherStream{h.appended, h.rewritten})
 		}
 	}
 	streams, appends := float64(j.load.Groups[0].Streams*j.load.Stars), float64(j.slots.chunks)
 	return Cost{
+		others:   others,
 		Rewrites: float64(outputs) / streams * float64(appended) / float64(max(rewritten, 1)),
 		RefsRead: float64(sent.RefsRead) / appends, Transactions: float64(sent.Transactions) / appends,
 	}
 }
 
-// Compare runs the twins, and fails the test if the neighbour raises the cost of the quiet streams, or if a
-// longer wait raises the metastore's work for an append.
+// Compare runs the twins, and fails the test if the neighbour raises the cost of the quiet streams, if it has too
+// many outputs itself, or if a longer wait raises the metastore's work for an append.
 func (w *Twins) Compare(t *testing.T, run func(*testing.T, *Load) Cost) {
 	t.Helper()
 	t.Logf("%+v", *w.Beside)
@@ -130,10 +151,12 @@ func (w *Twins) Compare(t *testing.T, run func(*testing.T, *Load) Cost) {
 	}
 	all.atMost("rewrites of a quiet stream alone", alone.Rewrites, 1.2*float64(w.Alone.For)/float64(w.wait))
 	all.atMost("rewrites of a quiet stream beside its neighbour", beside.Rewrites, 1.1*alone.Rewrites+float64(w.Beside.orderedRounds()))
+	beside.judgeNeighbour(&all)
 	if w.Longer != nil {
 		// Every 512th append has the waiting rows of its stream read, which are fewer than 512.
 		const spreadChecks = 0.5
 		longer := run(t, w.Longer)
+		longer.judgeNeighbour(&all)
 		all.atMost("refs read for an append, with four times the wait", longer.RefsRead, beside.RefsRead+spreadChecks)
 		all.atMost("transactions for an append, with four times the wait", longer.Transactions, 1.05*beside.Transactions)
 	}
