@@ -45,6 +45,8 @@ type (
 	VerifyPosition = verify.Position
 	// Work is how the duties of one auditor fare.
 	Work = auditlog.Work
+	// Rewrites counts the settle rewrites of some time.
+	Rewrites = auditlog.Rewrites
 	// DutyWork is how one duty of one auditor fares.
 	DutyWork = auditlog.DutyWork
 	// Deletions is what one duty of one auditor deleted in a few seconds.

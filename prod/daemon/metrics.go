@@ -33,6 +33,7 @@ var counters = []struct {
 	{"nova.auditor.slots.trimmed", "deleted chain slots that the trimmed cursor has passed, over all stores of their sets", []core.NoteKind{core.NoteSlotsTrimmed}, "", nil},
 	{"nova.auditor.settle.bytes", "bytes that settle rewrites moved", []core.NoteKind{core.NoteSettleBytes}, "", nil},
 	{"nova.auditor.settle.spans", "spans that settle rewrites moved", []core.NoteKind{core.NoteSettleSpans}, "", nil},
+	{"nova.auditor.settle.objects", "settled objects that settle rewrites wrote", []core.NoteKind{core.NoteSettleOutput}, "", nil},
 	{"nova.auditor.objects.reaped", "settled objects deleted by the reap-check", []core.NoteKind{core.NoteReapDeleted}, "", nil},
 	{"nova.auditor.orphans", "outcomes of the orphan duty", []core.NoteKind{core.NoteOrphanCondemned, core.NoteOrphanReclaimed, core.NoteOrphanVisible, core.NoteOrphanNothing, core.NoteOrphanUploadAborted},
 		"outcome", []string{"condemned", "reclaimed", "visible", "nothing", "upload-aborted"}},
@@ -79,6 +80,9 @@ func Metrics(t *Tally, cl *Cluster) (http.Handler, error) {
 		}
 	}
 	if err := dutyMetrics(m, t); err != nil {
+		return nil, err
+	}
+	if err := roundMetrics(m, t); err != nil {
 		return nil, err
 	}
 	if err := guardMetrics(m, t); err != nil {

@@ -13,6 +13,7 @@ import (
 type Tally struct {
 	notes    [core.NoteKinds]atomic.Int64
 	duties   [keys.Queues]dutyTally
+	rounds   roundTally
 	measures measures
 
 	objections, objectedJobs atomic.Int64 // of the guards
@@ -33,6 +34,7 @@ func (t *Tally) AddNote(n core.Note) {
 		return
 	}
 	t.notes[n.Kind].Add(n.N)
+	t.rounds.add(n)
 	var count *atomic.Int64
 	q, ok := auditlog.QueueOf(n.Key)
 	switch {

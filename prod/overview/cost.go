@@ -26,7 +26,7 @@ func (u *Usage) price(given *Prices) {
 	if given != nil {
 		p = *given
 	}
-	u.PutPrice, u.GetPrice, u.MonthlyCost = p.Put, p.Get, p.monthly(u.Requests)
+	u.PutPrice, u.GetPrice, u.MonthlyCost = p.Put, p.Get, p.monthly(u.averaged)
 }
 
 // costKnownAfter is when the minute over which a process measures its rates no longer includes its start.
@@ -34,7 +34,11 @@ const costKnownAfter = 2 * minute
 
 func (u *Usage) costLine() string {
 	prices := fmt.Sprintf("at $%g for 1,000 PUTs or LISTs and $%g for 1,000 GETs", u.PutPrice, u.GetPrice)
-	line := fmt.Sprintf("$%.2f a month for requests at the last minute's rate, %s", u.MonthlyCost, prices)
+	rate := "the last minute's rate"
+	if u.averagedFor > 0 {
+		rate = "the average rate of the last " + Span(u.averagedFor).String()
+	}
+	line := fmt.Sprintf("$%.2f a month for requests at %s, %s", u.MonthlyCost, rate, prices)
 	if u.observed < costKnownAfter {
 		line = "not known yet: two minutes after the start, requests are priced " + prices
 	}

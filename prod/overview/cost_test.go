@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"nova/core/plan"
+	"nova/prod/daemon"
 	"nova/prod/internal/usage"
 )
 
@@ -53,6 +55,36 @@ func TestNoCostIsForecastFromTheStart(t *testing.T) {
 		u.price(nil)
 		if got := u.costLine(); !strings.HasPrefix(got, want) || u.MonthlyCost == 0 {
 			t.Errorf("after %d ms, the JSON has %v and the text %s", other.Observed, u.MonthlyCost, got)
+		}
+	}
+}
+
+// One process is in a round of rewrites. The other has just started, or is of an earlier release.
+func TestTheCostIsAveragedWhereAProcessKnowsItsPast(t *testing.T) {
+	u := usageOf(nil, []usage.Report{
+		{Requests: map[string]float64{"put": 250}, Averaged: map[string]float64{"put": 9}, AveragedFor: 5 * 60 * minute, Observed: 60 * minute},
+		{Requests: map[string]float64{"put": 1}},
+	}, 0)
+	u.price(nil)
+	if got := u.costLine(); !strings.HasPrefix(got, "$129.60 a month for requests at the average rate of the last 5h") || u.Requests["put"] != 251 {
+		t.Errorf("%s, with the requests %v", got, u.Requests)
+	}
+}
+
+func TestTheStatusNamesTheSettingAgainstTheCommonestCause(t *testing.T) {
+	type rounds = map[plan.Cause]int64
+	const rest = ", 1000000 objects for about $9.00; 7 rows wait"
+	for want, counted := range map[string]rounds{
+		"0 rounds in 24 hours" + rest:             nil,
+		"2 rounds in 24 hours (restart 2)" + rest: {plan.CauseRestart: 2},
+		"42 rounds in 24 hours (deletion 39, staging 3)" + rest + ". For fewer rounds, raise --erasure-delay": {plan.CauseStaging: 3, plan.CauseDeletion: 39},
+		"51 rounds in 24 hours (bulk 48, staging 3)" + rest + ". For fewer rounds, raise --staging-mib":       {plan.CauseStaging: 3, plan.CauseBulk: 48},
+	} {
+		u := Usage{Rows: []RowUsage{{Kind: "spans", Rows: 7}}}
+		u.price(nil)
+		u.explainRewrites(daemon.Rewrites{Rounds: counted, Objects: 1_000_000}, &Config{})
+		if got := u.Rewrites.line(); got != want {
+			t.Errorf("the line is\n%s, want\n%s", got, want)
 		}
 	}
 }

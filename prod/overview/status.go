@@ -173,6 +173,7 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	s.Usage.Partial = s.unread("the use of the metastore") || s.unread("live data and garbage")
 	s.Usage.addRows("spans", refs.spans)
 	s.Usage.addRows("catalog", refs.catalog)
+	s.Usage.explainRewrites(daemon.RewritesOfLastDay(works, s.At), &o.config)
 	slices.Sort(s.Unread)
 	for q := range s.Duties {
 		s.Duties[q].follow(s.At, works, s.Auditors, s.Pauses, &ofGarbage.dials)

@@ -41,9 +41,11 @@ type Usage struct {
 	FullIn   core.Ms            `json:"etcd_full_in_ms"` // until appends are refused; -1: not within a year
 	Requests map[string]float64 `json:"s3_requests_per_second"`
 
-	MonthlyCost float64 `json:"s3_dollars_per_month"` // of 30 days of these requests
+	MonthlyCost float64 `json:"s3_dollars_per_month"` // of 30 days of requests, at their average rate of up to a day
 	PutPrice    float64 `json:"s3_dollars_per_1000_puts"`
 	GetPrice    float64 `json:"s3_dollars_per_1000_gets"`
+
+	Rewrites Rewrites `json:"rewrites"`
 
 	Unreachable []string `json:"unreachable_stars,omitempty"` // by the reports of other stars
 	Files       []string `json:"unusable_files,omitempty"`    // why stars cannot use their tokens or certificates
@@ -58,9 +60,11 @@ type Usage struct {
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 
-	unbilled   bool    // the store charges for no request
-	observed   core.Ms // the longest time that a process has measured
-	localDials bool    // the cluster has the short timings of nova dev
+	averaged    map[string]float64 // Requests, over the longest time that each process knows
+	averagedFor core.Ms            // the longest of those; 0: a minute
+	unbilled    bool               // the store charges for no request
+	observed    core.Ms            // the longest time that a process has measured
+	localDials  bool               // the cluster has the short timings of nova dev
 }
 
 // Clients is what the clients of all stars have done in the last minute.
@@ -142,7 +146,7 @@ func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage,
 }
 
 func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usage {
-	u := Usage{Rows: []RowUsage{}, Reports: len(reports), FullIn: -1, Requests: map[string]float64{}}
+	u := Usage{Rows: []RowUsage{}, Reports: len(reports), FullIn: -1, Requests: map[string]float64{}, averaged: map[string]float64{}}
 	rates, latency := usage.Clients(reports)
 	u.Clients = Clients{rates, latency.Percentile(99)}
 	var longest usage.Report
@@ -160,7 +164,12 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		u.Notes = append(u.Notes, r.Notes...)
 		for kind, rate := range r.Requests {
 			u.Requests[kind] += rate
+			if r.Averaged != nil {
+				rate = r.Averaged[kind]
+			}
+			u.averaged[kind] += rate
 		}
+		u.averagedFor = max(u.averagedFor, r.AveragedFor)
 		if u.Uncompacted = max(u.Uncompacted, r.Uncompacted); r.Observed > longest.Observed {
 			longest = r
 		}
@@ -301,5 +310,5 @@ func (u *Usage) lines(metastore string) []usageLine {
 	if u.unbilled {
 		return lines
 	}
-	return append(lines, usageLine{"S3 requests", s3}, usageLine{"S3 cost", cost})
+	return append(lines, usageLine{"rewrites", u.Rewrites.line()}, usageLine{"S3 requests", s3}, usageLine{"S3 cost", cost})
 }

@@ -23,6 +23,8 @@ const (
 	peakWindow   = time.Hour
 	growthWindow = 10 * time.Minute
 	rateWindow   = time.Minute
+	// Rewrites come in rounds that are hours apart, so the bill follows from the requests of costWindow.
+	costWindow = 24 * time.Hour
 	// countEvery is the time between counts of rows.
 	countEvery = 5 * time.Minute
 )
@@ -52,6 +54,7 @@ type Monitor struct {
 
 	mu        sync.Mutex
 	samples   []sample // of the last peakWindow, oldest first
+	hourly    []sample // of the last costWindow, without the process's first minute
 	oldest    int64    // revision that is not compacted
 	compacted time.Time
 	rows      rowCounts
@@ -87,6 +90,11 @@ func (m *Monitor) sample() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.samples = append(slices.DeleteFunc(m.samples, func(old sample) bool { return s.at.Sub(old.at) > peakWindow }), s)
+	m.hourly = slices.DeleteFunc(m.hourly, func(old sample) bool { return s.at.Sub(old.at) > costWindow })
+	hasStarted := s.at.Sub(m.samples[0].at) >= rateWindow
+	if n := len(m.hourly); hasStarted && (n == 0 || s.at.Sub(m.hourly[n-1].at) >= time.Hour) {
+		m.hourly = append(m.hourly, s)
+	}
 }
 
 func (m *Monitor) checkCompaction(ctx context.Context) error {
@@ -141,8 +149,9 @@ func (m *Monitor) report() Report {
 		return r
 	}
 	first, last := m.samples[windowStart(m.samples, rateWindow)], m.samples[len(m.samples)-1]
-	for kind, n := range last.requests {
-		r.Requests[kind] = float64(n-first.requests[kind]) / last.at.Sub(first.at).Seconds()
+	r.Requests = last.ratesSince(&first)
+	if len(m.hourly) > 0 && last.at.Sub(m.hourly[0].at) > rateWindow {
+		r.Averaged, r.AveragedFor = last.ratesSince(&m.hourly[0]), core.Ms(last.at.Sub(m.hourly[0].at).Milliseconds())
 	}
 	r.Waits = last.waits.Since(&first.waits)
 	r.Observed = core.Ms(last.at.Sub(m.samples[0].at).Milliseconds())
@@ -151,6 +160,15 @@ func (m *Monitor) report() Report {
 		r.Growth = float64(peak(known)-peak(known[:i+1])) / last.at.Sub(known[i].at).Seconds()
 	}
 	return r
+}
+
+// ratesSince returns the requests a second, by kind.
+func (s *sample) ratesSince(earlier *sample) map[string]float64 {
+	rates := map[string]float64{}
+	for kind, n := range s.requests {
+		rates[kind] = float64(n-earlier.requests[kind]) / s.at.Sub(earlier.at).Seconds()
+	}
+	return rates
 }
 
 // windowStart is the index of the first sample within a time of the last. It is never the last.

@@ -58,3 +58,30 @@ func TestForecast(t *testing.T) {
 		})
 	}
 }
+
+// A start has a burst of requests, and so has a round of rewrites every two hours. Only the first day has GETs.
+func TestRequestsAreAveragedOverUpToADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const day = 86_400
+		second := int64(0)
+		m := &Monitor{
+			Space: func() core.Space { return core.Space{} },
+			Requests: func() map[string]int64 {
+				return map[string]int64{"put": min(second, 30)*1000 + second + second/7200*72_000, "get": min(second, day)}
+			},
+		}
+		for _, c := range []struct {
+			until      int64
+			puts, gets float64
+		}{{90, 0, 0}, {3600, 1, 1}, {day, 11, 1}, {2*day + 60, 11, 0}} {
+			for ; second < c.until; second += 30 {
+				m.sample()
+				time.Sleep(30 * time.Second)
+			}
+			r := m.report()
+			if math.Abs(r.Averaged["put"]-c.puts) > c.puts/10 || r.Averaged["get"] != c.gets || r.AveragedFor > day*1000 {
+				t.Errorf("after %d s: %v for %d ms, want %+v", second, r.Averaged, r.AveragedFor, c)
+			}
+		}
+	})
+}

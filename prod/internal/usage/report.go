@@ -30,6 +30,10 @@ type Report struct {
 	Files       []string           `json:"files,omitempty"`       // why it cannot use its files
 	Notes       []string           `json:"notes,omitempty"`       // see Files.SetNote
 
+	// Averaged is Requests over a longer time, of up to a day. A process has none in its first two minutes.
+	Averaged    map[string]float64 `json:"averaged_requests,omitempty"`
+	AveragedFor core.Ms            `json:"averaged_for_ms,omitempty"`
+
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 
 	MostRows int64 `json:"most_rows,omitempty"`    // see core.Space

@@ -45,11 +45,14 @@ type Diary struct {
 
 	failures   []Failure
 	objections Objections
+	rewrites   []RewritesOfHour
 
 	// Only the goroutine that writes uses these.
 	page    int // of the ring, that is being written; 0: not known yet
 	entries []Deletions
 	writes  streak.Failures
+
+	inherited bool // see inheritRewrites
 }
 
 const (
@@ -86,6 +89,7 @@ func New(db exec.Database, dials *core.Dials, now func() core.Ms, auditor string
 
 // Note hears what the auditor's machines note.
 func (d *Diary) Note(n core.Note) {
+	d.noteRewrite(n)
 	q, ok := QueueOf(n.Key)
 	if !ok {
 		return
@@ -228,6 +232,7 @@ func (d *Diary) write(ctx context.Context) {
 
 	ctx, cancel := context.WithTimeout(ctx, writeWithin)
 	defer cancel()
+	work.Rewrites = d.lastDay(ctx)
 	ws := []core.Write{core.PutLeased(keys.Diary(d.auditor, 0), encodePage(work))}
 	if entries := newDeletions(now, deleted, unnamed, streams, ids...); len(entries) > 0 && d.turnPage(ctx, now) {
 		d.entries = append(d.entries, entries...)

@@ -23,6 +23,8 @@ type Work struct {
 
 	Failures   []Failure  `json:"failures,omitempty"`
 	Objections Objections `json:"objections,omitzero"`
+
+	Rewrites []RewritesOfHour `json:"rewrites,omitempty"` // of a day, also of the auditor's earlier processes
 }
 
 // DutyWork is how one duty of one auditor fares.
