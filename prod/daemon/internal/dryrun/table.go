@@ -1,7 +1,6 @@
 package dryrun
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -21,6 +20,9 @@ const (
 	spillBlocks  = 200 // that one spill writes
 )
 
+// pageBytes is the unit in which blocks take and free the file's space.
+func pageBytes() int { return sizes.Limit(8<<10, 8) }
+
 // table holds rows in bounded memory. A restore writes most rows in the order of their keys and never
 // reads them, so they go to a temporary file, and a block of it comes back when a key in it is needed.
 //
@@ -30,6 +32,7 @@ type table struct {
 	runs []run
 	file *os.File // without a name; nil while the rows are few
 	size int64
+	free []int64 // offsets of pages that no block has
 }
 
 func newTable() table {
@@ -41,7 +44,7 @@ func at(key string) core.Row { return core.Row{Version: core.Version{Key: key}} 
 // block is sorted rows in the file.
 type block struct {
 	first, last string
-	offset      int64
+	pages       []int64 // their offsets
 	length      int
 }
 
@@ -105,6 +108,7 @@ func (t *table) scan(from, end string, limit int) (rows []core.Row, _ error) {
 		if err := t.load((*in)[i]); err != nil {
 			return nil, err
 		}
+		t.free = append(t.free, (*in)[i].pages...)
 		*in, from = slices.Delete(*in, i, i+1), known
 	}
 }
@@ -117,7 +121,13 @@ func (t *table) delete(key string) error {
 
 func (t *table) deleteRange(from, end string) error {
 	for n, r := range t.runs {
-		t.runs[n] = slices.DeleteFunc(r, func(b block) bool { return from <= b.first && b.last < end })
+		t.runs[n] = slices.DeleteFunc(r, func(b block) bool {
+			within := from <= b.first && b.last < end
+			if within {
+				t.free = append(t.free, b.pages...)
+			}
+			return within
+		})
 	}
 	rows, err := t.scan(from, end, math.MaxInt)
 	for _, row := range rows {
@@ -129,9 +139,13 @@ func (t *table) deleteRange(from, end string) error {
 // load reads a block into memory.
 func (t *table) load(b block) error {
 	encoded := make([]byte, b.length)
-	_, unread := t.file.ReadAt(encoded, b.offset)
-	rows, damaged := format.DecodeRows(string(encoded))
-	if err := errors.Join(unread, damaged); err != nil {
+	for i, page := range slices.Collect(slices.Chunk(encoded, pageBytes())) {
+		if _, err := t.file.ReadAt(page, b.pages[i]); err != nil {
+			return fmt.Errorf("read a temporary file: %w", err)
+		}
+	}
+	rows, err := format.DecodeRows(string(encoded))
+	if err != nil {
 		return fmt.Errorf("read a temporary file: %w", err)
 	}
 	for _, row := range rows {
@@ -160,14 +174,32 @@ func (t *table) spillIfFull() error {
 	all := make([]core.Row, 0, t.rows.Len())
 	t.rows.Ascend(func(row core.Row) bool { all = append(all, row); return true })
 	for rows := range slices.Chunk(all, len(all)/sizes.Limit(spillBlocks, 8)+1) {
-		n, err := t.file.WriteAt([]byte(format.EncodeRows(rows)), t.size)
-		if err != nil {
+		if err := t.write(rows); err != nil {
 			return err
 		}
-		// A key may share its memory with a whole part of the backup.
-		t.add(block{strings.Clone(rows[0].Key), strings.Clone(rows[len(rows)-1].Key), t.size, n})
-		t.size += int64(n)
 	}
 	t.rows.Clear(false)
+	return nil
+}
+
+// write stores sorted rows as a block. It takes free pages first, so rows that were only read do not make
+// the file grow.
+func (t *table) write(rows []core.Row) error {
+	encoded := []byte(format.EncodeRows(rows))
+	// A key may share its memory with a whole part of the backup.
+	b := block{first: strings.Clone(rows[0].Key), last: strings.Clone(rows[len(rows)-1].Key), length: len(encoded)}
+	for page := range slices.Chunk(encoded, pageBytes()) {
+		offset := t.size
+		if n := len(t.free); n > 0 {
+			offset, t.free = t.free[n-1], t.free[:n-1]
+		} else {
+			t.size += int64(pageBytes())
+		}
+		if _, err := t.file.WriteAt(page, offset); err != nil {
+			return err
+		}
+		b.pages = append(b.pages, offset)
+	}
+	t.add(b)
 	return nil
 }

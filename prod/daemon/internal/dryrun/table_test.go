@@ -141,3 +141,18 @@ func TestReadsLeaveFewRowsInMemory(t *testing.T) {
 		t.Errorf("%d rows are found, and %d are counted", found, want)
 	}
 }
+
+func TestReadsDoNotMakeTheFileGrow(t *testing.T) {
+	defer sizes.Shrink()()
+	const rows = 4000
+	h := loaded(t, rows)
+	size := h.table.size
+	for range 5 {
+		if _, err := h.Count(t.Context(), "", "z"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if h.table.size > size*5/4 {
+		t.Errorf("the file has grown from %d to %d bytes", size, h.table.size)
+	}
+}
