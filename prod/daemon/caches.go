@@ -53,6 +53,18 @@ func (c *Cluster) behindCaches(from *Config, direct exec.ObjectStore, name core.
 	return cache.NewTier(direct, place, through, c.Log), nil
 }
 
+// uncachedStores is the stores without the caches before them. A late store stays down until it is admitted.
+func (c *Cluster) uncachedStores() map[core.Store]exec.ObjectStore {
+	all := make(map[core.Store]exec.ObjectStore, len(c.objects))
+	for name, store := range c.objects {
+		all[name] = directStore(store)
+		if late, isLate := store.(*lateStore); isLate {
+			all[name] = &lateStore{ObjectStore: all[name], reached: late.reached}
+		}
+	}
+	return all
+}
+
 // directStore is the store itself, without the caches before it.
 func directStore(s exec.ObjectStore) exec.ObjectStore {
 	for {

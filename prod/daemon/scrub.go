@@ -105,7 +105,7 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 	budgets := verify.NewBudgets(o.BytesPerSecond, c.storeNames())
 	h, err := c.newHost("scrub", nil, c.Log, func(x *exec.Options) {
 		x.OnNote, x.Bytes, x.Requests = nil, budgets.Bytes, budgets.Requests
-		x.Stores = c.verifier().Objects
+		x.Stores = c.uncachedStores()
 	})
 	if err != nil {
 		return fmt.Errorf("scrub: %w", err)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +30,7 @@ type slottedCluster struct {
 	rows, slots map[string]string
 	sorted      []string // keys of rows
 	getTakes    time.Duration
+	front       exec.ObjectStore // what the cluster opens instead of the store; may be nil
 
 	mu                 sync.Mutex
 	reads              map[string]int // by first key, of rows and of slots
@@ -78,6 +80,9 @@ func (c *slottedCluster) scrub(t *testing.T, o ScrubOptions, state *Scrubbed) er
 	cluster := &Cluster{
 		Dials: core.SpecDials(), Log: slog.New(slog.DiscardHandler),
 		meta: c, objects: map[core.Store]exec.ObjectStore{vastStore: c},
+	}
+	if c.front != nil {
+		cluster.objects[vastStore] = c.front
 	}
 	cluster.Stores.ByClass[core.Standard] = []core.Store{vastStore}
 	o.Basin = "b"
@@ -311,6 +316,25 @@ func TestAScrubSendsTwoGETsForEachSlotAndObject(t *testing.T) {
 		}
 		if !found.Intact() || found.Streams != streams || len(read) != len(c.slots) {
 			t.Errorf("%d of %d objects were read: %+v", len(read), len(c.slots), found)
+		}
+	})
+}
+
+// A store that was unavailable at the start may turn out to be an incomplete copy.
+func TestAScrubBelievesAStoreOnlyOnceItIsAdmitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newSlottedCluster(1, 1, 1)
+		clear(c.slots)
+		late := &lateStore{ObjectStore: c, reached: new(atomic.Bool)}
+		c.front = late
+		var before, after Scrubbed
+		if err := c.scrub(t, ScrubOptions{}, &before); err != nil || len(before.Missing)+len(before.Copies) > 0 || before.Unchecked == 0 {
+			t.Errorf("before the store is admitted: %+v, %v", before, err)
+		}
+		admission := time.AfterFunc(time.Microsecond, func() { late.reached.Store(true) })
+		defer admission.Stop()
+		if err := c.scrub(t, ScrubOptions{}, &after); err != nil || len(after.Missing) != 1 {
+			t.Errorf("the store is admitted during the scrub: %+v, %v", after, err)
 		}
 	})
 }

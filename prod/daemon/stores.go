@@ -75,7 +75,7 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 			return err
 		}
 		if errs[i] != nil {
-			a := &lateStore{ObjectStore: o}
+			a := &lateStore{ObjectStore: o, reached: new(atomic.Bool)}
 			c.background.Go(func() { c.awaitStore(a, s, errs[i]) })
 			o = a
 		}
@@ -190,7 +190,7 @@ const (
 // found to be the cluster's and able, it is down: every answer is Unknown.
 type lateStore struct {
 	exec.ObjectStore
-	reached atomic.Bool
+	reached *atomic.Bool
 }
 
 var errNotReached = errors.New("the store has not been reached since the start of the process")
