@@ -105,6 +105,13 @@ func (c *Cluster) Rows(ctx context.Context, rev int64, from, end string, f func(
 	return scan.Rows(ctx, c.meta, rev, from, end, f)
 }
 
+// FirstRows returns the first rows in [from, end), up to a limit, and whether there are more.
+func (c *Cluster) FirstRows(ctx context.Context, from, end string, limit int) (core.Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, scan.Timeout)
+	defer cancel()
+	return c.meta.Rows(ctx, 0, from, end, limit)
+}
+
 // Verify checks the invariants on a live cluster. A violation counts when three checks in a row
 // show it, since concurrent work can look like one. Memory is bounded by the largest stream and
 // chain; the rest goes to a temporary file.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"sync"
 	"testing"
 
 	"nova/core"
@@ -30,6 +31,7 @@ func (s series) search(key string) int {
 // table is a Reader that counts the rows which it visits.
 type table struct {
 	series  []series
+	mu      sync.Mutex
 	visited int64
 }
 
@@ -44,7 +46,9 @@ func (t *table) Count(_ context.Context, from, end string) (n int64, _ error) {
 func (t *table) Rows(_ context.Context, _ int64, from, end string, f func(core.Row) error) (int64, error) {
 	for _, s := range t.series {
 		first, last := s.search(from), s.search(end)
+		t.mu.Lock()
 		t.visited += int64(last - first)
+		t.mu.Unlock()
 		for i := first; i < last; i++ {
 			if err := f(core.Row{Version: core.Version{Key: s.key(i)}, Val: s.val}); err != nil {
 				return 0, err
@@ -52,6 +56,22 @@ func (t *table) Rows(_ context.Context, _ int64, from, end string, f func(core.R
 		}
 	}
 	return 1, nil
+}
+
+func (t *table) FirstRows(ctx context.Context, from, end string, limit int) (page core.Reply, _ error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, s := range t.series {
+		for i, last := s.search(from), s.search(end); i < last; i++ {
+			if len(page.Rows) == limit {
+				page.More = true
+				return page, ctx.Err()
+			}
+			t.visited++
+			page.Rows = append(page.Rows, core.Row{Version: core.Version{Key: s.key(i)}, Val: s.val})
+		}
+	}
+	return page, ctx.Err()
 }
 
 const streamBytes = 1000

@@ -15,13 +15,14 @@ const (
 	// measuredStreams is up to how many streams all are measured. Of more, a sample is.
 	measuredStreams              = 100_000
 	sampleWindows, windowStreams = 256, 128
-	// measuredRefs is how many refs a measurement reads. The streams that are left then are estimated.
+	// measuredRefs is how many waiting refs a measurement reads in one scan. A sizer takes the streams that
+	// are left then, with the same budget.
 	measuredRefs = 200_000
 	// A sample says little about a small basin. So basins of up to smallBasin streams are measured by
 	// their names, until that has taken smallBasinReads requests and rows. The next measurement goes on there.
 	smallBasin      = 500
 	smallBasinReads = 10_000
-	// smallBasinRefs bounds the refs of one such basin. With more, the sample's figure stays.
+	// smallBasinRefs is the sizer's budget for one such basin.
 	smallBasinRefs = 100_000
 )
 
@@ -29,7 +30,7 @@ const (
 type Stored struct {
 	At        time.Time // zero: nothing was measured
 	Bytes     map[string]int64
-	Estimated bool // from a sample, which may miss a basin; or some streams' refs were not read
+	Estimated bool // from a sample, which may miss a basin; or some waiting refs were skipped
 	Largest   Largest
 	rows      int  // that were read
 	unsampled bool // no stream was left out
@@ -118,34 +119,40 @@ func (m *measurement) read(ctx context.Context, from, end string, f func(core.Ro
 	return err
 }
 
-// addWindow measures the streams of a window by at most so many refs.
-func (m *measurement) addWindow(ctx context.Context, w Window, refs int) error {
+// addWindow measures the streams of a window, with a budget of waiting refs.
+func (m *measurement) addWindow(ctx context.Context, w Window, budget int) error {
 	var streams sizedStreams
 	err := m.read(ctx, keys.Stream(w.From), keys.Stream(w.End), func(r core.Row) bool {
 		if id, s, live := liveStream(r); live {
-			streams = append(streams, sizedStream{id: id, basin: unique.Make(s.Bucket)})
+			streams = append(streams, &sizedStream{id: id, basin: unique.Make(s.Bucket)})
 		}
 		return true
 	})
 	if err != nil {
 		return err
 	}
-	unread := w.End // the first stream whose refs are not all read
+	unread, waiting := w.End, 0 // the first stream whose refs are not all read
 	err = m.read(ctx, firstRef(w.From), firstRef(w.End), func(r core.Row) bool {
 		id, _, badKey := keys.ParseRef(r.Key)
-		if refs--; refs < 0 && badKey == nil {
+		if badKey != nil {
+			return true
+		}
+		if waiting >= budget {
 			unread = id
 			return false
 		}
-		ref, err := format.DecodeRef(r.Val)
-		if s := streams.find(id); s != nil && err == nil && badKey == nil {
-			s.bytes, s.live = s.bytes+refBytes(&ref), s.live+liveBytes(&ref, 0)
+		if s := streams.find(id); s == nil || s.add(r) { // The refs of a deleted stream count as waiting.
+			waiting++
 		}
 		return true
 	})
-	if err == nil && unread < w.End {
-		err = m.estimate(ctx, w, streams, unread)
+	if err != nil {
+		return err
 	}
+	for _, s := range streams {
+		s.done = s.id < unread
+	}
+	err = m.finish(ctx, streams, budget)
 	byBasin := map[string]int64{}
 	for _, s := range streams {
 		byBasin[s.basin.Value()] += s.bytes
@@ -155,6 +162,13 @@ func (m *measurement) addWindow(ctx context.Context, w Window, refs int) error {
 	for basin, sum := range byBasin {
 		m.Bytes[basin] += int64(float64(sum) * w.Share)
 	}
+	return err
+}
+
+func (m *measurement) finish(ctx context.Context, streams sizedStreams, budget int) error {
+	z := sizer{meta: m.meta}
+	estimated, err := z.finish(ctx, streams, budget)
+	m.rows, m.Estimated = m.rows+int(z.rows.Load()), m.Estimated || estimated
 	return err
 }
 
@@ -197,18 +211,13 @@ func (m *measurement) measureIfSmall(ctx context.Context, basin string) error {
 	if err != nil || len(ids) > smallBasin {
 		return err
 	}
+	streams := streamsOf(ids)
+	if err := m.finish(ctx, streams, smallBasinRefs); err != nil {
+		return err
+	}
 	var bytes int64
-	refs := smallBasinRefs
-	for _, id := range ids {
-		if err := m.read(ctx, firstRef(id), firstRef(id+1), func(r core.Row) bool {
-			if ref, err := format.DecodeRef(r.Val); err == nil {
-				bytes += refBytes(&ref)
-			}
-			refs--
-			return refs >= 0
-		}); err != nil || refs < 0 {
-			return err
-		}
+	for _, s := range streams {
+		bytes += s.bytes
 	}
 	m.Bytes[basin], m.small[basin] = bytes, size{bytes, m.At}
 	return nil

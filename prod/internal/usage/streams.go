@@ -30,7 +30,8 @@ func liveBytes(ref *format.Ref, from uint64) (sum int64) {
 	return sum
 }
 
-// MeasureTenant adds up the live bytes of the streams in a tenant's scope. It makes two requests for each stream.
+// MeasureTenant adds up the live bytes of the streams in a tenant's scope. It goes by their watermarks, since
+// the refs of trimmed records stay for minutes. It makes one or two requests for each stream.
 func MeasureTenant(ctx context.Context, meta Reader, t tenant.ID) (bytes int64, err error) {
 	basins := []string{t.Basin}
 	if t.BasinIsPrefix {
@@ -43,37 +44,30 @@ func MeasureTenant(ctx context.Context, meta Reader, t tenant.ID) (bytes int64, 
 	if err != nil {
 		return 0, err
 	}
+	var ids []uint64
 	for _, basin := range basins {
-		ids, err := collect(ctx, meta, keys.Name(basin, t.Stream), t.StreamIsPrefix, func(r core.Row) (uint64, error) {
+		named, err := collect(ctx, meta, keys.Name(basin, t.Stream), t.StreamIsPrefix, func(r core.Row) (uint64, error) {
 			name, err := format.DecodeName(r.Val)
 			return name.ID, err
 		})
-		for i := 0; i < len(ids) && err == nil; i++ {
-			var size int64
-			size, err = measureStream(ctx, meta, ids[i])
-			bytes += size
-		}
 		if err != nil {
 			return 0, err
 		}
+		ids = append(ids, named...)
 	}
-	return bytes, nil
-}
-
-// measureStream goes by the watermark, since the refs of trimmed records stay for minutes.
-func measureStream(ctx context.Context, meta Reader, id uint64) (bytes int64, _ error) {
-	marks, err := collect(ctx, meta, keys.Trim(id), false, func(r core.Row) (uint64, error) { return format.DecodeNumber(r.Val) })
-	if err != nil {
+	streams, z := streamsOf(ids), sizer{meta: meta}
+	if err := z.readEach(ctx, streams, keys.Trim, keys.ParseTrim, func(s *sizedStream, value string) {
+		s.watermark, _ = format.DecodeNumber(value)
+	}); err != nil {
 		return 0, err
 	}
-	first := cmp.Or(marks...)
-	_, err = meta.Rows(ctx, 0, keys.Ref(id, first), firstRef(id+1), func(r core.Row) error {
-		if ref, err := format.DecodeRef(r.Val); err == nil {
-			bytes += liveBytes(&ref, first)
-		}
-		return nil
-	})
-	return bytes, err
+	if _, err := z.finish(ctx, streams, measuredRefs); err != nil {
+		return 0, err
+	}
+	for _, s := range streams {
+		bytes += s.live
+	}
+	return bytes, nil
 }
 
 // collect decodes the row with a key, or those with a prefix. nova verify reports the damaged ones.
