@@ -30,6 +30,8 @@ type AuditorConfig struct {
 	StagingBytes int64
 	StagingDir   string
 	StagingFile  exec.StagingFile // unless nil, it is used in place of the temporary file
+	// PlannedStaging is the size of file for which rounds of rewrites are planned, if that is more than StagingBytes.
+	PlannedStaging int64
 	// Bytes a second that transit the process, and requests a second to each
 	// store, at most; 0 is no bound (requests settle near what a store takes).
 	BytesPerSecond, RequestsPerSecond float64
@@ -118,7 +120,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	a.diary.Process = a.host.env.Process
 	a.host.env.Dials.StagedBytes = shipped.StagedBytes(cfg.Cache, 0)
 	if staging != nil {
-		a.host.env.Dials.StagedBytes = shipped.StagedBytes(cfg.Cache, cfg.StagingBytes)
+		a.host.env.Dials.StagedBytes = shipped.StagedBytes(cfg.Cache, max(cfg.StagingBytes, cfg.PlannedStaging))
 	}
 	planWithin(&a.host.env.Dials, cfg.BytesPerSecond)
 	c.auditing.begin(a.diary)

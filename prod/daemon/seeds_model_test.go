@@ -171,7 +171,7 @@ func (s *clusterSeed) audit() {
 	if s.oneIn(2, "other limits") {
 		config.Cache, config.RequestsPerSecond, config.DeletesPerSecond, config.IdleBackupEvery = 64<<20, 1e4, 1e4, time.Minute
 	}
-	noteOptions(s, &config, "ID", "StagingBytes", "StagingDir", "StagingFile") // These slots would never reach the file.
+	noteOptions(s, &config, "ID", "StagingBytes", "StagingDir", "StagingFile", "PlannedStaging") // These slots would never reach the file.
 	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
 		a, err := c.StartAuditor(config)
 		s.must(err)

@@ -12,12 +12,15 @@ import (
 func TestTheStagingFileFitsTheFreeSpace(t *testing.T) {
 	for _, c := range []struct {
 		askedMiB, freeMiB, wantMiB int64
+		plannedMiB                 int64
 		err                        error
 	}{
 		{askedMiB: 2048, freeMiB: 3072, wantMiB: 2048},
 		{askedMiB: 2304, freeMiB: 3072, wantMiB: 2304},
 		{askedMiB: 2305, freeMiB: 3072, wantMiB: 2304},
-		{askedMiB: 2048, freeMiB: 0, wantMiB: 1},
+		{askedMiB: 2048, freeMiB: 683, wantMiB: 512},
+		{askedMiB: 2048, freeMiB: 682, wantMiB: 511, plannedMiB: 2048},
+		{askedMiB: 2048, freeMiB: 0, wantMiB: 1, plannedMiB: 2048},
 		{askedMiB: 0, freeMiB: 0, wantMiB: 0},
 		{askedMiB: 2048, err: fs.ErrNotExist, wantMiB: 2048},
 	} {
@@ -26,6 +29,9 @@ func TestTheStagingFileFitsTheFreeSpace(t *testing.T) {
 		fitStaging(&cfg, func(string) (int64, error) { return c.freeMiB << 20, c.err }, slog.New(slog.NewTextHandler(&log, nil)))
 		if warned := strings.Contains(log.String(), "dir=/staging"); cfg.StagingBytes != c.wantMiB<<20 || warned != (c.wantMiB < c.askedMiB) {
 			t.Errorf("%+v: the file has %d MiB, and the log says %q", c, cfg.StagingBytes>>20, &log)
+		}
+		if cfg.PlannedStaging != c.plannedMiB<<20 {
+			t.Errorf("%+v: rounds are planned for %d MiB", c, cfg.PlannedStaging>>20)
 		}
 	}
 }
