@@ -75,7 +75,7 @@ func TestAWaitingDeletionLooksSeldomAndLastAtTheEndOfItsDelay(t *testing.T) {
 func noteCauses(causes *[]string, step machinetest.Step) machinetest.Step {
 	return func(t core.Turn, e *core.Env) bool {
 		done := step(t, e)
-		for _, n := range t.Exchange.Notes {
+		for _, n := range t.Notes {
 			if n.Kind == core.NoteDenormRipened && n.Key != "" {
 				*causes = append(*causes, n.Key)
 			}
