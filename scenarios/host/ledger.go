@@ -29,7 +29,8 @@ type ledger struct {
 
 	backups      []landedBackup
 	lastInstant  core.Ms // the time of the latest recovery
-	slots        int     // replicas that were written with records
+	slotDates    []slotDate
+	slots        int // replicas that were written with records
 	doomedBasins map[string]bool
 	encrypted    bool                    // see shape
 	edits        map[string][]*edit      // by the key of a name or a basin
@@ -169,12 +170,13 @@ func (j *journey) absorbedEnd() uint64 {
 
 // noteSlot finds the batches in a slot.
 func (l *ledger) noteSlot(c *world.Change) {
-	star, epoch, _, badKey := keys.ParseSlot(c.Key)
+	star, epoch, slot, badKey := keys.ParseSlot(c.Key)
 	tail, err := format.ParseTail(c.Object.Tail(c.Object.Size()), c.Object.Size())
 	if err != nil || badKey != nil {
 		return
 	}
 	l.slots += min(tail.Footer.Len(), 1)
+	l.noteDate(chain{star, epoch}, slot, tail.Footer)
 	for _, f := range tail.Footer.Chunks() {
 		if l.noteRecovered(f, c.Object.Body.Read(f.Off, f.Len)) {
 			continue

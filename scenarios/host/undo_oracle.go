@@ -304,3 +304,41 @@ func (ref *reference) undecidedGone(gone, from uint64, w window, at *instant) ui
 	}
 	return gone
 }
+
+// slotDate is when the last batch of a slot arrived at its star.
+type slotDate struct {
+	chain chain
+	slot  uint64
+	date  core.Ms
+}
+
+func (l *ledger) noteDate(c chain, slot uint64, footer format.Footer) {
+	d := slotDate{chain: c, slot: slot}
+	for _, chunk := range footer.Chunks() {
+		d.date = max(d.date, chunk.Newest)
+	}
+	if footer.Len() > 0 {
+		l.slotDates = append(l.slotDates, d)
+	}
+}
+
+// datesGoBackAt reports whether one of a chain's first slots after a time is followed by a slot that is dated over a
+// skew earlier. Appends that wait in a star cause that, and a recovery cannot tell it from a clock that was ahead.
+func (r *run) datesGoBackAt(until core.Ms) (goBack bool) {
+	r.s.locked(func() {
+		all, skew := r.told.slotDates, r.dials.Skew
+		goBack = slices.ContainsFunc(all, func(late slotDate) bool {
+			endsChain := func(d slotDate) bool { return d.chain == late.chain && d.slot < late.slot && d.date > until+skew }
+			isEarlier := func(d slotDate) bool { return d.chain == late.chain && d.slot > late.slot && d.date < late.date-skew }
+			return late.date > until && !slices.ContainsFunc(all, endsChain) && slices.ContainsFunc(all, isEarlier)
+		})
+	})
+	return goBack
+}
+
+// acceptsDates reports whether a recovery has failed as it must if dates go back at its time. The operator then
+// repeats it with --accept-loss, and the result must still have every record.
+func (r *run) acceptsDates(until core.Ms, err error) bool {
+	u, _ := errors.AsType[*transfer.Unfinished](err)
+	return r.net.allows(doubtedDates, u != nil && u.Short && u.Held && r.datesGoBackAt(until))
+}
