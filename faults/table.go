@@ -10,8 +10,8 @@ import (
 // why the cut does no harm.
 type Row struct {
 	Name     string     // "put-before-commit"
-	Moment   string     // what has been done when the process is cut, and what has not
-	Finds    string     // what the next process finds
+	Moment   string     // when the process crashes; the simulator prints it up to a semicolon
+	Finds    string     // what it leaves for the next process; printed likewise
 	Harmless string     // why no harm is done
 	Cuts     []CutPlace // each of them cuts at this moment
 }
@@ -34,8 +34,8 @@ type CutPlace struct {
 var Table = [...]Row{
 	{
 		Name:     "intent-before-put",
-		Moment:   "the intent of a new object is written, and nothing of the object",
-		Finds:    "an intent, and no object at its key",
+		Moment:   "after writing the intent of a new object, but nothing of the object",
+		Finds:    "the intent alone",
 		Harmless: "a retry takes over the intent and publishes; without a retry the orphan duty finds no object, and resolves the intent",
 		Cuts: []CutPlace{
 			{Boundary: "protocol.announceWriteIntent:txn", Side: Silent},
@@ -45,8 +45,8 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "put-before-commit",
-		Moment:   "the new object is written, and no ref names it",
-		Finds:    "an intent, and an object at its key",
+		Moment:   "after writing a new object, before a ref names it",
+		Finds:    "the intent and the object",
 		Harmless: "a retry derives the same key, and commits the object that exists there; without a retry the orphan duty deletes the object after its grace",
 		Cuts: []CutPlace{
 			{Boundary: "protocol.publishCreateObject:create", Side: Silent},
@@ -56,15 +56,15 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "lost-race",
-		Moment:   "another process has written its object at the same key first",
+		Moment:   "after another process wrote the same key first",
 		Finds:    "an object that may hold fewer records than this process wanted to move",
 		Harmless: "the commit describes the object that exists, up to the end of a row; the other records stay in their slots for the next pass",
 		Cuts:     []CutPlace{{Mark: core.NotePublishLostRace}},
 	},
 	{
 		Name:     "commit-before-resolve",
-		Moment:   "a ref names the new object, and its intent still exists",
-		Finds:    "an intent, and an object that a ref names",
+		Moment:   "after a ref names the new object, before removing its intent",
+		Finds:    "an intent for an object that is in use",
 		Harmless: "the orphan duty finds the ref, and resolves only the intent",
 		Cuts: []CutPlace{
 			{Boundary: "protocol.commitWriteEntry:txn", Side: Silent},
@@ -73,8 +73,8 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "commit-before-watcher",
-		Moment:   "a ref names the new object, and no marker of their own watches the objects that it replaces",
-		Finds:    "the marker of the rewrite, which still watches the old objects",
+		Moment:   "after a ref names the new object, before the replaced objects get their own marker",
+		Finds:    "the rewrite's marker to watch them",
 		Harmless: "the rewrite runs again: it finds nothing left to move, and arms the marker that watches the old objects",
 		Cuts: []CutPlace{
 			{Boundary: "duty.rewriteCloseMarker:txn", Side: Before},
@@ -83,8 +83,8 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "armed-before-resolve",
-		Moment:   "the next marker is armed; the same transaction resolves the old one, so that only its answer can be missing",
-		Finds:    "the next marker alone; or the next marker, armed once more",
+		Moment:   "after the transaction that replaces a marker with the next one; only its answer can be missing",
+		Finds:    "only the next marker; or the next marker, armed once more",
 		Harmless: "a marker's key follows from what it watches, so that arming it twice makes one marker; and a marker is resolved only as it was read",
 		Cuts: []CutPlace{
 			{Boundary: "duty.rewriteCloseMarker:txn", Side: Silent},
@@ -95,8 +95,8 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "armed-before-kill",
-		Moment:   "one transaction arms a reap-check and drops the ref: the process is cut before the transaction, or as a probe finds that a reap-check was armed too early",
-		Finds:    "the refs as they were; or a reap-check of an object that is alive",
+		Moment:   "before the transaction that drops a ref and schedules its reap-check, or during a premature check",
+		Finds:    "the refs unchanged; or a reap-check of an object that is alive",
 		Harmless: "the walk over the refs begins again; a probe that finds a live chunk deletes nothing",
 		Cuts: []CutPlace{
 			{Boundary: "protocol.walkRetireRefs:txn", Side: Before},
@@ -106,8 +106,8 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "unconfirmed-probe",
-		Moment:   "a first probe has found every chunk dead, and has armed a confirmed marker",
-		Finds:    "a confirmed marker, ripe one read grace later",
+		Moment:   "after a first probe found an object dead, and scheduled the second",
+		Finds:    "a confirmed marker that is due one read grace later",
 		Harmless: "its duty probes the object again before it deletes anything",
 		Cuts: []CutPlace{
 			{Boundary: "duty.reapConfirm:txn", Side: Silent},
@@ -116,7 +116,7 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "delete-before-resolve",
-		Moment:   "the object is deleted, and its marker exists",
+		Moment:   "after deleting an object, before removing its marker",
 		Finds:    "the marker of an object that is gone",
 		Harmless: "the probe finds that the object is gone, and the marker is resolved",
 		Cuts: []CutPlace{
@@ -126,8 +126,8 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "rewritten-cursor",
-		Moment:   "the number of a chain up to which slots are rewritten has been raised",
-		Finds:    "the same batch markers, and the raised number",
+		Moment:   "after raising the cursor up to which a chain's slots are rewritten",
+		Finds:    "the raised cursor and the same batch markers",
 		Harmless: "the number follows from the markers that exist; a process whose compare fails reads both again",
 		Cuts: []CutPlace{
 			{Boundary: "duty.trimRaiseRewritten:txn", Side: Silent},
@@ -136,8 +136,8 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "teardown-mid-kill",
-		Moment:   "a teardown has dropped some refs of its stream",
-		Finds:    "the other refs, and a reap-check of every object that has lost a ref",
+		Moment:   "after a teardown dropped some refs of its stream",
+		Finds:    "the other refs, and a reap-check of each object that lost a ref",
 		Harmless: "the walk goes on with the refs that exist; each transaction that dropped a ref has armed the reap-check",
 		Cuts: []CutPlace{
 			{Boundary: "protocol.walkRetireRefs:txn", Side: Silent, Role: "teardown"},
@@ -146,8 +146,8 @@ var Table = [...]Row{
 	},
 	{
 		Name:     "settle-member",
-		Moment:   "a settle rewrite has moved some of the streams of its batch",
-		Finds:    "the batch marker, and new objects of the streams that were moved",
+		Moment:   "after a settle rewrite moved some streams of its batch",
+		Finds:    "the batch marker, and new objects for those streams",
 		Harmless: "the next rewrite finds no ref of these streams to the batch, and moves only the others",
 		Cuts:     []CutPlace{{Mark: core.NoteSettleOutput}},
 	},

@@ -29,7 +29,7 @@ func TestReplayAndShrink(t *testing.T) {
 		{"replay " + path, 0, "identical: every invariant holds"},
 		{"replay -log " + path, 0, " land "},
 		{"replay -story -html " + page + " " + path, 0, "identical"},
-		{"shrink " + path, 1, "the record has no violation"},
+		{"shrink " + path, 1, "the replay file has no violation"},
 		{"replay", 2, "requires at least 1 arg"},
 		{"shrink", 2, "accepts 1 arg"},
 		{"replay -nope", 2, "-nope"},

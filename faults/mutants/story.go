@@ -24,7 +24,7 @@ func (b *Builds) tell(ctx context.Context, out io.Writer, r *Result, file string
 	said, _ := a.Command(ctx, b.root, args...).CombinedOutput() // It exits with 1, and the record shows that it has worked.
 	records, _ := filepath.Glob(filepath.Join(folder, "*.record"))
 	if len(records) != 1 {
-		return fmt.Errorf("seed %d has left no record: %s", r.Seed, lastLines(string(said), 12))
+		return fmt.Errorf("seed %d has left no replay file: %s", r.Seed, lastLines(string(said), 12))
 	}
 	if file, err = filepath.Abs(file); err != nil { // The simulator runs in the module's root.
 		return err

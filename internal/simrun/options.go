@@ -30,7 +30,7 @@ func (o *Options) Config(seed uint64) (sim.Config, error) {
 		return c, errors.New("--restores needs backups: leave --no-backups out")
 	}
 	if o.Effects < 0 || o.Effects > MostEffects {
-		return c, fmt.Errorf("--effects %d: give how many, up to %d, or 0 for what the seed draws", o.Effects, MostEffects)
+		return c, fmt.Errorf("--effects %d: give how many, up to %d, or 0 to let the seed choose", o.Effects, MostEffects)
 	}
 	if o.Plan != "" {
 		p, err := faults.Parse(strings.ReplaceAll(o.Plan, ",", " "))
@@ -41,7 +41,7 @@ func (o *Options) Config(seed uint64) (sim.Config, error) {
 	}
 	if row, side, sided := strings.Cut(o.At, "="); sided {
 		if _, is := faults.RowNamed(row); is {
-			return c, fmt.Errorf("--at %q: %q is a row of the crash table, and says itself on which side to cut: leave %q out", o.At, row, "="+side)
+			return c, fmt.Errorf("--at %q: %q is a row of the crash table, which already says when the process crashes: leave %q out", o.At, row, "="+side)
 		}
 	}
 	at, err := faults.ParseAim(o.At)

@@ -42,11 +42,11 @@ func (r *Records) Write(run Run) (path string, err error) {
 		name = fmt.Sprint(strings.TrimSuffix(name, record.Ext), "-", n, record.Ext)
 	}
 	if err := os.MkdirAll(r.Dir, 0o777); err != nil {
-		return "", fmt.Errorf("make the folder of records: %w", err)
+		return "", fmt.Errorf("make the folder for replay files: %w", err)
 	}
 	path = filepath.Join(r.Dir, name)
 	if err := os.WriteFile(path, text, 0o666); err != nil {
-		return "", fmt.Errorf("write a record: %w", err)
+		return "", fmt.Errorf("write a replay file: %w", err)
 	}
 	return path, nil
 }

@@ -120,7 +120,7 @@ func TestRecordsAreBoundedAndKeepTheirNames(t *testing.T) {
 	if files, _ := os.ReadDir(records.Dir); err != nil || len(files) != 2 || first == second || third != "" {
 		t.Errorf("the records are %q, %q and %q, in %d files: %v", first, second, third, len(files), err)
 	}
-	if text := Nova.Commands(run, first); !strings.HasSuffix(text, "Without the record:     nova sim replay 7 --restores\n") {
+	if text := Nova.Commands(run, first); !strings.HasSuffix(text, "Without that file:      nova sim replay 7 --restores\n") {
 		t.Error(text)
 	}
 	run.Config.Tape = []uint32{}

@@ -37,11 +37,11 @@ func (p Program) Commands(run Run, recordPath string) string {
 	case recordPath == "" && hasFlags:
 		return fmt.Sprintf(both, p, seed, "")
 	case recordPath == "":
-		return "Only a record can repeat this run, and none was written.\n"
+		return "Only a replay file can repeat this run, and none was written.\n"
 	}
 	text := fmt.Sprintf(both, p, ShellWord(recordPath), " --story")
 	if hasFlags && Flags(&run.Config) != "" { // The record may be gone, and the seed's number alone gives another run.
-		text += fmt.Sprintf("Without the record:     %s replay %s\n", p, seed)
+		text += fmt.Sprintf("Without that file:      %s replay %s\n", p, seed)
 	}
 	return text
 }

@@ -23,11 +23,12 @@ func (c *Reached) seedsPerRow() int {
 // not count.
 func (c *Reached) CrashTable() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "  %-22s %5s  %s\n", "crash at", "seeds", "the next process finds")
+	fmt.Fprintf(&b, "  %-22s %5s  %s\n", "crash at", "seeds", "when the process crashed, and what it left")
 	for i := range faults.Table {
 		row := &faults.Table[i]
+		moment, _, _ := strings.Cut(row.Moment, ";")
 		finds, _, _ := strings.Cut(row.Finds, ";")
-		fmt.Fprintf(&b, "  %-22s %5d  %s\n", row.Name, c.cutSeeds[i], finds)
+		fmt.Fprintf(&b, "  %-22s %5d  %s, leaving %s\n", row.Name, c.cutSeeds[i], moment, finds)
 		if least := c.seedsPerRow(); c.cutSeeds[i] < least {
 			fmt.Fprintf(&b, "    too few: --cover requires %d\n", least)
 		}

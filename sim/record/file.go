@@ -25,11 +25,11 @@ func (r *Record) Name() string {
 // Write writes the record into a folder, and returns the path. It makes the folder if needed.
 func (r *Record) Write(dir string) (path string, err error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return "", fmt.Errorf("make the folder of records: %w", err)
+		return "", fmt.Errorf("make the folder for replay files: %w", err)
 	}
 	path = filepath.Join(dir, r.Name())
 	if err := os.WriteFile(path, r.Encode(), 0o666); err != nil {
-		return "", fmt.Errorf("write a record: %w", err)
+		return "", fmt.Errorf("write a replay file: %w", err)
 	}
 	return path, nil
 }
@@ -38,7 +38,7 @@ func (r *Record) Write(dir string) (path string, err error) {
 func Read(path string) (*Record, error) {
 	text, err := linefile.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("read a record: %w", err)
+		return nil, fmt.Errorf("read a replay file: %w", err)
 	}
 	r, err := Decode(text)
 	if err != nil {

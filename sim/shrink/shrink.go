@@ -91,13 +91,13 @@ func SizeOf(r *record.Record) (c Size) {
 }
 
 // ErrHolds is returned for a record whose replay breaks no law, or another law.
-var ErrHolds = errors.New("the replay does not violate the invariant that the record violates")
+var ErrHolds = errors.New("the replay does not violate the invariant that the replay file names")
 
 // Shrink returns a shorter record of the same breach, the report of its replay, and the
 // number of runs that the search took.
 func Shrink(rec *record.Record, o Options) (*record.Record, *record.Report, int, error) {
 	if rec.Breach == nil {
-		return nil, nil, 0, fmt.Errorf("%w: the record has no violation", ErrHolds)
+		return nil, nil, 0, fmt.Errorf("%w: the replay file has no violation", ErrHolds)
 	}
 	if o.Budget == 0 {
 		o.Budget = time.Minute

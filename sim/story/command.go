@@ -73,10 +73,10 @@ func ShrinkRecordContext(ctx context.Context, out io.Writer, rec *record.Record,
 		return err
 	}
 	if err := os.WriteFile(into, small.Encode(), 0o666); err != nil {
-		return fmt.Errorf("write the record: %w", err)
+		return fmt.Errorf("write the replay file: %w", err)
 	}
 	if failures.Kind(small.Breach.String()) != failures.Kind(rec.Breach.String()) {
-		_, _ = fmt.Fprintf(out, "the shrunk record fails with another message, so check a fix with both records. The first one's message was: %s\n",
+		_, _ = fmt.Fprintf(out, "the shrunk replay file fails with another message, so check a fix with both files. The first one's message was: %s\n",
 			clip(ShortKey(rec.Breach.What), 600))
 	}
 	fmt.Fprintf(out, "%d runs: from %s\n%s to %s\n%s\n\n", runs, shrink.SizeOf(rec), strings.Repeat(" ", len(fmt.Sprint(runs))+4), shrink.SizeOf(small), into)

@@ -250,7 +250,7 @@ func (s *search) shrink(ctx context.Context, w *worker, f *failure) error {
 	defer s.mu.Unlock()
 	f.Shrunk = !got.Interrupted
 	if got.Record == nil {
-		s.printf("the record of %s could not be shrunk, and stays as it is", f.run)
+		s.printf("the replay file of %s could not be shrunk, and stays as it is", f.run)
 		return s.dir.save()
 	}
 	if err := s.dir.writeFileOf(f, got.Record); err != nil {

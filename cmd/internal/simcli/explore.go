@@ -21,17 +21,19 @@ func newSimExplore(standalone bool) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "explore [--world NAME,… | --all]",
 		Short: "Search bounded models in every order of events",
-		Long: `Searches bounded models ("worlds") of the real machines, such as two auditors and one
-object. It visits every interleaving of their effects, with the crashes, lost replies,
-late requests and passing of time that each model allows. Invariants on stored state are
-checked in every state, and 4 and 5 at every write. Those that need a long history are
-left to sim run.
+		Long: `A bounded model, or "world", is a small scene of Nova's real code, such as two auditors and
+one object. The command tries every order of their effects, with the crashes, lost replies,
+late requests and passing of time that the world allows. In every state it checks the
+invariants on stored rows and objects. At every write it also checks that readers miss no
+object (invariant 4), and that cursors only rise (5). Only "nova sim run" checks the
+invariants that need a long history.
 
-With --strategy it samples the same models instead: at random, with few preemptions
+With --strategy, the command takes sample paths through each world, called walks, instead of
+visiting every state. It chooses them at random (random), with few switches between processes
 (pct), or towards states that no walk has reached (guided).
 
-It exits with 1 on a violation, and prints a shortest path to it. It also exits with 1 if
-a model's number of states differs from the recorded one.`,
+If the command finds a violation, it prints a shortest path to it, and exits with 1. It also
+exits with 1 if a world has another number of states than the source code expects.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			out := c.OutOrStdout()
@@ -47,12 +49,12 @@ a model's number of states differs from the recorded one.`,
 				return cli.Usage(c, err)
 			}
 			if all {
-				err = ignoredFlags{}.because("it is every world", "world").check(c, "--all")
+				err = ignoredFlags{}.because("--all already selects every world", "world").check(c, "--all")
 			}
 			if walks := strategy != "exhaustive"; err == nil && walks {
-				err = ignoredFlags{}.because("a walk has no set of states", "whole", "limit").check(c, "walks")
+				err = ignoredFlags{}.because("it applies only to an exhaustive search", "whole", "limit").check(c, "walks")
 			} else if err == nil {
-				err = ignoredFlags{}.because("it is of walks (--strategy)", "seed", "runs", "budget").check(c, "an exhaustive search")
+				err = ignoredFlags{}.because("it applies only to walks (--strategy)", "seed", "runs", "budget").check(c, "an exhaustive search")
 			}
 			if err != nil && !standalone { // faults/mutants gives the same flags to every strategy.
 				return err
@@ -72,13 +74,13 @@ a model's number of states differs from the recorded one.`,
 	f.StringSliceVar(&o.Worlds, "world", nil, "the worlds to search, by name")
 	f.BoolVar(&all, "all", false, "search every world")
 	f.BoolVar(&list, "list", false, "list the worlds")
-	f.StringVar(&strategy, "strategy", "exhaustive", "random, pct, guided or exhaustive")
-	f.Uint64Var(&o.Seed, "seed", 0, "seed of the walks")
-	f.IntVar(&o.Runs, "runs", 0, "walks of each world, at most")
-	f.DurationVar(&o.Budget, "budget", 0, "processor time of each world's walks (default 10s, unless --runs is given)")
-	f.DurationVar(&o.Total, "total", 0, "processor time for all worlds in turn, a little of each at a time, until an invariant is violated")
-	f.BoolVar(&o.NoReduction, "whole", false, "without partial-order reduction")
-	f.IntVar(&o.Limit, "limit", 0, "states of each world, at most")
+	f.StringVar(&strategy, "strategy", "exhaustive", "how to search: exhaustive, or by walks that are random, pct or guided")
+	f.Uint64Var(&o.Seed, "seed", 0, "the seed that chooses the walks")
+	f.IntVar(&o.Runs, "runs", 0, "the most walks to take in each world")
+	f.DurationVar(&o.Budget, "budget", 0, "processor time for the walks of each world (default 10s, unless --runs is given)")
+	f.DurationVar(&o.Total, "total", 0, "processor time for all worlds together; the search switches between them, and stops at the first violation")
+	f.BoolVar(&o.NoReduction, "whole", false, "also try orders that differ only in independent effects (no partial-order reduction)")
+	f.IntVar(&o.Limit, "limit", 0, "the most states to visit in each world")
 	f.IntVar(&o.Parallel, "parallel", 1, "worlds to search in parallel")
 	f.IntVar(&o.Trace, "trace", 60, "lines to print of the path to a violation")
 	return c

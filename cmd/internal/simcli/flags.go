@@ -20,13 +20,16 @@ import (
 type simFlags struct{ simrun.Options }
 
 func (s *simFlags) register(f *pflag.FlagSet) {
-	f.StringVar(&s.Plan, "plan", "", "the fault plan, instead of the seed's own; commas or blanks between the kinds")
-	f.StringVar(&s.At, "at", "", `also inject a crash at a row of the crash table ("put-before-commit"), or a boundary of faults/boundaries/list.txt, optionally with @ROLE, and with =before, =after or =silent, or with another fault: =pause, =slow, =late, =lost-reply, =refusal or =jump (=every-pause: each time, not only the first, the second, the fourth, the eighth …)`)
-	f.IntVar(&s.Effects, "effects", 0, "effects of a run before its requests stop, and all faults but a few crashes of auditors (0: drawn)")
-	f.BoolVar(&s.Restores, "restores", false, "lose the metastore or set it back several times in every run")
-	f.BoolVar(&s.NoBackups, "no-backups", false, "keep no backups in any run, so that no delete waits for one")
-	f.BoolVar(&s.NoGuard, "no-guard", false, "judge by the invariants alone, without the auditors' guard")
-	f.BoolVar(&s.Instant, "instant", false, "end a run where its requests would stop: only immediate violations are found")
+	f.StringVar(&s.Plan, "plan", "", `which faults to inject, and how often, such as "late=5000,slow=2500" or "none" (default: the seed chooses)`)
+	f.StringVar(&s.At, "at", "", `also crash a process at this target: a row of the crash table, such as "put-before-commit", or a step of faults/boundaries/list.txt. `+
+		`After a step, @ROLE selects the processes, and =before, =after or =silent says when they crash. `+
+		`=pause, =slow, =late, =lost-reply, =refusal, =jump or =damaged-row injects that fault instead. `+
+		`The simulator injects it the 1st, 2nd, 4th, 8th … time that a process gets there, or always with a suffix such as =every-pause`)
+	f.IntVar(&s.Effects, "effects", 0, "length of the fault phase, in effects; then clients stop, and only a few auditor crashes follow (0: the seed chooses)")
+	f.BoolVar(&s.Restores, "restores", false, "lose or roll back the metastore several times in every run")
+	f.BoolVar(&s.NoBackups, "no-backups", false, "run without backups of the metastore, so that auditors keep no object for a backup")
+	f.BoolVar(&s.NoGuard, "no-guard", false, "check only the invariants, and turn off the guard that checks each write and delete of an auditor")
+	f.BoolVar(&s.Instant, "instant", false, "end each run after its fault phase, without checking that the remaining work finishes")
 }
 
 // ignoredFlags are flags that have no effect on a command, each with the reason.

@@ -25,18 +25,20 @@ func newSimFuzz(standalone bool) *cobra.Command {
 	var isWorker bool
 	c := &cobra.Command{
 		Use:   "fuzz [--for 8h] [--dir DIR]",
-		Short: "Search new seeds for hours, and keep a shrunk record of each distinct failure",
-		Long: `Runs new seeds on all cores, every fifth with --restores, until the time is over or it is
-interrupted. The same command continues where it has stopped, also after a kill.
+		Short: "Search new seeds for hours, and keep a replay file of each distinct failure",
+		Long: `The command runs new seeds on all cores, every fifth with --restores, until the time is over or
+you interrupt it. If you run it again with the same directory, it continues where it stopped,
+even after a kill.
 
-Failures are the same if their messages differ only in numbers and names. The directory
-gets one shrunk record of each, and of 50 at most. A run that kills its process or never
-ends is a failure too; its output is kept instead. Delete a file to dismiss its failure.
+It keeps one shrunk replay file of each distinct failure in the directory, and 50 at most. Two
+failures count as the same if their messages differ only in numbers and names. A run that kills
+its process or never ends is a failure too, of which the command keeps the output instead. To
+dismiss a failure, delete its file.
 
-After a change of the program, it first replays each record, and then its seed. A failure
-that neither repeats moves to the folder "gone".
+After you have changed the program, the command first tries each old failure again: its replay
+file, and then its seed. If both pass, it moves the file to the folder "gone".
 
-It ends with the command that repeats each failure, and exits with 1 if there is any.`,
+At the end it prints the command that repeats each failure, and exits with 1 if there is any.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if isWorker {
@@ -67,7 +69,7 @@ It ends with the command that repeats each failure, and exits with 1 if there is
 	f.StringVar(&o.Dir, "dir", ".nova/fuzz", "the directory for the failures and the state of the search")
 	f.IntVar(&o.Parallel, "parallel", runtime.GOMAXPROCS(0), "seeds to run in parallel")
 	f.Uint64Var(&first, "first", 0, "the seed with which a new directory begins (default: a random one)")
-	f.DurationVar(&o.Shrink.Time, "budget", time.Minute, "time limit for shrinking one record")
+	f.DurationVar(&o.Shrink.Time, "budget", time.Minute, "time limit for shrinking one replay file")
 	f.StringVar(&o.Host, "host-binary", "", "also run seeds of the whole program, with the test binary that make hunt builds")
 	f.BoolVar(&isWorker, "as-worker", false, "run the jobs of a search")
 	f.Lookup("as-worker").Hidden = true

@@ -45,8 +45,8 @@ func readIncident(path string) (*incident.File, error) {
 }
 
 var ofIncidents = ignoredFlags{}.
-	because("the file says what the run is given", "plan", "at", "effects", "instant", "restores", "no-backups", "no-guard").
-	because("it is for the record that nova sim shrink makes of the file", "log", "story", "html", "picture")
+	because("the file already contains the inputs of the run", "plan", "at", "effects", "instant", "restores", "no-backups", "no-guard").
+	because("it needs a replay file, which nova sim shrink makes from the incident file", "log", "story", "html", "picture")
 
 // replayIncident prints an incident file, and whether this build repeats it.
 func replayIncident(c *cobra.Command, path string) error {

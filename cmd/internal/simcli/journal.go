@@ -27,32 +27,32 @@ type recordingFlags struct {
 }
 
 func (r *recordingFlags) register(f *pflag.FlagSet) {
-	f.StringVar(&r.process, "process", "", "of a journal: replay only this star, auditor, process or role")
-	f.StringVar(&r.key, "key", "", "of journals: only list the turns that read or write this object or row; a part of a key will do")
-	f.StringVar(&r.record, "record", "records", "of journals: the folder for the record of a violation (empty: write none)")
-	f.Uint64Var(&r.to, "to", 0, "of a journal: stop after this turn (0: at its end)")
-	f.Uint64Var(&r.from, "from", 0, "of a journal: replay up to this turn, and go on from there in the simulator, under the faults of --seed or --plan")
-	f.Uint64Var(&r.seed, "seed", 0, "with --from: the seed of what happens then")
-	f.BoolVar(&r.clients, "clients", false, "with --from: clients go on too, who append, trim, delete and read")
-	f.BoolVar(&r.whole, "whole", false, "with --from: every process of the cluster wrote to this journal, from an empty cluster on (nova demo, nova dev); then more invariants are checked")
+	f.StringVar(&r.process, "process", "", "with a journal: replay only this star, auditor, process or role")
+	f.StringVar(&r.key, "key", "", "with journals: only list the turns that read or write this object or row; a part of a key will do")
+	f.StringVar(&r.record, "record", "records", "with journals: the folder for the replay file of a violation (empty: write none)")
+	f.Uint64Var(&r.to, "to", 0, "with a journal: stop after this turn (0: at its end)")
+	f.Uint64Var(&r.from, "from", 0, "with a journal: replay up to this turn, and continue from there in the simulator, under the faults of --seed or --plan")
+	f.Uint64Var(&r.seed, "seed", 0, "with --from: the seed that decides the simulated part of the run")
+	f.BoolVar(&r.clients, "clients", false, "with --from: also simulate clients, which append, trim, delete and read")
+	f.BoolVar(&r.whole, "whole", false, "with --from: check more invariants, because the journal covers every process since the cluster was empty (nova demo, nova dev)")
 }
 
 // Which flags would be ignored, and why.
 var (
-	ofJournals = ignoredFlags{}.because("it is of a journal of production", "process", "to", "from", "seed", "whole", "clients", "key", "record")
-	ofSeeds    = ignoredFlags{}.because("the record says itself what its run was given", "plan", "at", "effects", "instant", "restores")
+	ofJournals = ignoredFlags{}.because("it applies only to a journal", "process", "to", "from", "seed", "whole", "clients", "key", "record")
+	ofSeeds    = ignoredFlags{}.because("the file already contains the inputs of its run", "plan", "at", "effects", "instant", "restores")
 	ofReplay   = ignoredFlags{}.
-			because("it says what happens from a turn on, and --from is not given", "seed", "plan", "at", "effects", "instant", "restores", "whole", "clients").
-			because("events are the simulator's, which goes on with --from; a divergence is printed whole", "log").
-			because("a page shows a run of the simulator: a seed, or a record", "html", "picture")
-	ofKey    = ignoredFlags{}.because("the turns are only listed", "process", "from", "record")
+			because("it applies only to the simulated run that --from starts", "seed", "plan", "at", "effects", "instant", "restores", "whole", "clients").
+			because("only the simulated run that --from starts has events; a divergence is always printed in full", "log").
+			because("a page shows only the run of a seed or a replay file", "html", "picture")
+	ofKey    = ignoredFlags{}.because("--key only lists turns", "process", "from", "record")
 	ofFleet  = ignoredFlags{}.because("each journal numbers its own turns", "to")
 	ofOnward = ignoredFlags{}.
-			because("every machine is replayed up to that turn", "to", "process").
-			because("the simulator does not know in which duty a machine of a journal comes by a place", "at").
+			because("--from replays every machine up to its turn", "to", "process").
+			because("the simulator does not know for which duty a journal's machine reaches a step", "at").
 			because("a journal does not hold the backups", "restores").
-			because("it always ends where its faults would stop", "instant").
-			because("a page shows a run of the simulator: a seed, or a record", "html", "picture")
+			because("such a run always ends after its fault phase", "instant").
+			because("a page shows only the run of a seed or a replay file", "html", "picture")
 )
 
 // replayJournals replays and judges the journals of a cluster, or does what the flags ask for instead.
@@ -85,7 +85,7 @@ func replayJournals(c *cobra.Command, dirs []string, r *recordingFlags, s *simFl
 func (r *recordingFlags) check(c *cobra.Command, dirs []string) error {
 	for _, dir := range dirs {
 		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-			return cli.Usage(c, fmt.Errorf("%q is no directory: give one seed, one record, or the directories of journals", dir))
+			return cli.Usage(c, fmt.Errorf("%q is no directory: give one seed, one replay file, or the directories of journals", dir))
 		}
 	}
 	if len(dirs) > 1 {
@@ -140,7 +140,7 @@ func (r *recordingFlags) judge(out io.Writer, dirs []string) (holds bool, err er
 		rec, err = replay.RecordOfIncident(&verdict.Objection.Incident)
 	}
 	if errors.Is(err, replay.ErrNotReproduced) {
-		_, err = fmt.Fprintf(out, "no record: %v\n", err)
+		_, err = fmt.Fprintf(out, "no replay file: %v\n", err)
 	} else if err == nil {
 		err = r.writeRecord(out, rec)
 	}

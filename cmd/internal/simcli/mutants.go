@@ -21,22 +21,23 @@ func newSimMutants(standalone bool) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "mutants",
 		Short: "Inject each known bug, and check that the simulator finds it",
-		Long: `Builds the simulator with each mutant of faults/planted, and runs three ranges of seeds
-until an invariant is violated. A seed that also fails without the mutant does not count.
-It exits with 1 unless each mutant is killed on every range, by an invariant that it
-names. It needs the source tree and the Go toolchain.
+		Long: `A mutant is a deliberate bug, kept in faults/planted. The command builds the simulator with each
+mutant, and runs three ranges of seeds, each until a seed kills the mutant by violating an
+invariant. A seed that also fails without the mutant does not count. The command exits with 1
+unless every range kills each mutant, by an invariant that the mutant's file names. It needs the
+source tree and the Go toolchain.
 
-If --only names one mutant, it also prints the change, shrinks the failure into
-records/NAME.record, and tells its story.
+If --only names one mutant, the command also prints the change to the source, shrinks the
+failure into the replay file records/NAME.record, and explains the failure.
 
-With --table it searches for each mutant several times with each strategy (whole clusters
-by seed; bounded models at random, with few preemptions, guided and exhaustively), and
-prints how many seeds, walks or states that took.`,
+With --table, the command compares strategies. It searches for each mutant several times with
+seeds, and with each strategy of "nova sim explore". It prints how many seeds, walks or states
+each strategy needed.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			var err error
 			if !table && !standalone {
-				err = ignoredFlags{}.because("it is of --table", "strategy", "repeat", "budget").check(c, "a hunt without --table")
+				err = ignoredFlags{}.because("it applies only to --table", "strategy", "repeat", "budget").check(c, "a search without --table")
 			}
 			if err != nil {
 				return err
@@ -55,12 +56,12 @@ prints how many seeds, walks or states that took.`,
 	f := c.Flags()
 	f.StringVar(&o.Dir, "dir", "", "folder of the mutants (none: faults/planted of the source tree)")
 	f.StringSliceVar(&o.Only, "only", nil, "names of mutants (none: all)")
-	f.IntVar(&o.Seeds, "seeds", 0, "seeds of a range, at most (0: 2,000)")
+	f.IntVar(&o.Seeds, "seeds", 0, "the most seeds to run in each range (0: 2,000)")
 	f.UintSliceVar(&o.From, "from", nil, "the first seed of each range of seeds (none: three ranges, from 0, 1000000 and 2000000)")
 	f.IntVar(&o.Parallel, "parallel", 0, "mutants to run in parallel (0: 2)")
-	f.BoolVar(&table, "table", false, "a table of mutants and strategies")
-	f.StringSliceVar(&so.Strategies, "strategy", nil, "with --table: of seeds, random, pct, guided, exhaustive (none: all)")
-	f.Func("strategies", "short for --table --strategy; takes all, too", func(list string) error {
+	f.BoolVar(&table, "table", false, "compare how soon each strategy finds each mutant")
+	f.StringSliceVar(&so.Strategies, "strategy", nil, "with --table: which of seeds, random, pct, guided and exhaustive to compare (none: all)")
+	f.Func("strategies", "short for --table --strategy; also accepts the value all", func(list string) error {
 		if table = list != ""; table && list != "all" {
 			so.Strategies = strings.Split(list, ",")
 		}

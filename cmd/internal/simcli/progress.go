@@ -60,7 +60,7 @@ func (p *simProgress) ran(c *sim.Count, broken int) {
 func (p *simProgress) text(c *sim.Count, broken int, took time.Duration) string {
 	all := len((&sim.Count{}).Missing()) // operations, verdicts, faults, laws, requests, duties
 	reached := all - len(c.Missing())
-	return fmt.Sprintf("%d of %d seeds, %.0f effects/s, %d of %d things reached, %d broken", p.runs, p.of, float64(c.Effects)/max(took.Seconds(), 0.001), reached, all, broken)
+	return fmt.Sprintf("%d of %d seeds, %.0f effects/s, %d of %d coverage goals reached, %d failed", p.runs, p.of, float64(c.Effects)/max(took.Seconds(), 0.001), reached, all, broken)
 }
 
 // end leaves the terminal on a line of its own.

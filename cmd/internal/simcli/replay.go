@@ -32,12 +32,12 @@ func newSimReplay() *cobra.Command {
 		out := c.OutOrStdout()
 		info, gone := os.Stat(given[0])
 		if tell && (gone != nil || info.IsDir()) {
-			return cli.Usage(c, fmt.Errorf("--story needs a record's file, and %q is none", given[0]))
+			return cli.Usage(c, fmt.Errorf("--story needs a replay file, and %q is not one", given[0]))
 		}
 		if (gone == nil && info.IsDir()) || len(given) > 1 {
 			return replayJournals(c, given, &recording, &flags, log)
 		}
-		if err := errors.Join(ofJournals.check(c, "a seed or a record"), canWrite("--html", page), canWrite("--picture", picture)); err != nil {
+		if err := errors.Join(ofJournals.check(c, "a seed or a replay file"), canWrite("--html", page), canWrite("--picture", picture)); err != nil {
 			return err
 		}
 		if isIncident(given[0]) {
@@ -48,7 +48,7 @@ func newSimReplay() *cobra.Command {
 			if gone != nil {
 				return cli.Usage(c, fmt.Errorf("%q is no seed, and no file: %w", given[0], gone))
 			}
-			if err := ofSeeds.check(c, "a record"); err != nil {
+			if err := ofSeeds.check(c, "a replay file"); err != nil {
 				return err
 			}
 			return replayFile(out, given[0], log, tell, page, picture)
@@ -61,27 +61,30 @@ func newSimReplay() *cobra.Command {
 	}
 	c := &cobra.Command{
 		Use:   "replay SEED|FILE|JOURNAL...",
-		Short: "Replay a seed, the record of a run, or a journal from production",
-		Long: `With a seed: runs it and prints every event of it. With --html or --picture it prints
-an overview instead, unless --log is given.
+		Short: "Repeat a run from its seed, its replay file, or a journal from production",
+		Long: `Given a seed, the command runs it and prints every event. With --html or --picture it prints
+an overview instead, unless you add --log.
 
-With a record's file, which "nova sim run" writes for every failing run:
-replays it and reports the result. With unchanged code the run is identical. Otherwise
-each recorded choice is matched to its effect; those that no longer match are reported,
-and take their defaults.
+Given a replay file, which "nova sim run" writes for a failing run, the command repeats that
+run and reports the result. With unchanged code the run is identical. Otherwise the command
+follows each saved choice that still matches an effect, and reports those that do not. An
+effect without a saved choice takes its default course.
 
-With a journal's directory (--journal of nova star and nova auditor; journal in the
-data directory of nova demo and nova dev): boots the machines that are recorded in
-it, replays their inputs, and names the first turn in which one
-asks for something else. It also checks the invariants on the recorded writes, and
-names the first turn that violates one; it then reproduces the violation in the
-simulator, and writes a record that can be shrunk. Give the journals of all processes
-of a cluster together. --key lists the turns of one object or row. With --from it
-goes on from a turn in the simulator.
+A journal is a directory in which a real process has logged each turn of its machines: what a
+machine received, and which effects it asked for. nova star and nova auditor write one with
+--journal; nova demo and nova dev keep one under "journal" in their data directory.
 
-With an incident file: prints it, and says whether this build repeats it.
+Given the journals of all processes of a cluster, the command passes the logged inputs to this
+build's machines, and names the first turn in which one diverges by asking for other effects.
+It also checks the invariants on the logged writes, and names the first turn that violates one.
+It then tries to reproduce that violation in the simulator, and writes a replay file that you
+can shrink. --key only lists the turns that touch one object or row. --from continues in the
+simulator from a given turn.
 
-It exits with 1 if an invariant is violated, the guard objects, or a machine diverges.`,
+Given an incident file, which an auditor's guard saves when it objects to a write or delete, the
+command prints the file, and says whether this build repeats the objection.
+
+The command exits with 1 if an invariant is violated, the guard objects, or a machine diverges.`,
 		Args: cli.Args(cobra.MinimumNArgs(1)),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, given []string) error {
 			what := strings.Join(given, " ")
@@ -92,10 +95,10 @@ It exits with 1 if an invariant is violated, the guard objects, or a machine div
 		}),
 	}
 	f := c.Flags()
-	f.BoolVar(&log, "log", false, "print every event too (a seed does by default, unless a page or a picture is written)")
-	f.BoolVar(&tell, "story", false, "of a record: tell the story of the violation")
-	f.StringVar(&page, "html", "", "of a seed or a record: write the run as a page, to be looked at in a browser")
-	f.StringVar(&picture, "picture", "", "of a seed or a record: draw the life of a slot, and of the object that replaces it, as an SVG")
+	f.BoolVar(&log, "log", false, "also print every event (the default for a seed, unless you give --html or --picture)")
+	f.BoolVar(&tell, "story", false, "with a replay file: explain which events led to the violation")
+	f.StringVar(&page, "html", "", "with a seed or a replay file: write the run to this file as a web page")
+	f.StringVar(&picture, "picture", "", "with a seed or a replay file: draw the life of a slot, and of the object that replaces it, as an SVG")
 	flags.register(f)
 	recording.register(f)
 	return c
@@ -208,14 +211,17 @@ func newSimShrink() *cobra.Command {
 	var into string
 	c := &cobra.Command{
 		Use:   "shrink FILE|SEED",
-		Short: "Shrink the record of a failing run, and summarise it",
-		Long: `Removes faults, actors, requests, restarts and reorderings from the record of a failing
-run, for as long as the same invariant is violated, or the same line panics. It writes the
-smaller record, and prints the history of the affected object in at most 20 lines. Ctrl-C
-ends the search early. The file has the smallest record so far, even if a run kills the process.
+		Short: "Reduce a failing run to the events that cause the failure, and explain them",
+		Long: `The command removes faults, processes, requests, restarts and reorderings from a failing run, for
+as long as the run still violates the same invariant, or panics at the same line. It writes the
+result as a replay file, and prints its story: the events that led to the failure.
 
-FILE may also be an incident file of nova incident get. Use the build that wrote it: the
-record then fails until the bug is fixed, and is ready for scenarios/regress.`,
+Ctrl-C ends the search early. The file always holds the smallest failing run so far, even if a
+run kills the process.
+
+FILE is a replay file, or an incident file from "nova incident get". For an incident file, use
+the build that wrote it. The resulting replay file then fails until you fix the bug, and you can
+keep it as a test in scenarios/regress.`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, given []string) error {
 			out, path := c.OutOrStdout(), given[0]
@@ -244,8 +250,8 @@ record then fails until the bug is fixed, and is ready for scenarios/regress.`,
 			} else if info, gone := os.Stat(path); gone != nil {
 				return cli.Usage(c, fmt.Errorf("%q is no seed, and no file: %w", path, gone))
 			} else if info.IsDir() {
-				return cli.Usage(c, fmt.Errorf("%q is a directory: a seed, or a record's file, can be shrunk", path))
-			} else if err := ofSeeds.check(c, "a record"); err != nil {
+				return cli.Usage(c, fmt.Errorf("%q is a directory: give a seed, a replay file or an incident file", path))
+			} else if err := ofSeeds.check(c, "a replay file"); err != nil {
 				return err
 			}
 			sim.CollectSeldom()
@@ -261,8 +267,8 @@ record then fails until the bug is fixed, and is ready for scenarios/regress.`,
 		}),
 	}
 	f := c.Flags()
-	f.DurationVar(&budget, "budget", time.Minute, "processor time of the search")
-	f.StringVarP(&into, "output", "o", "", "the file to write (none: FILE with .shrunk in its name)")
+	f.DurationVar(&budget, "budget", time.Minute, "the most processor time to spend on shrinking")
+	f.StringVarP(&into, "output", "o", "", "the replay file to write (none: FILE with .shrunk in its name)")
 	flags.register(f)
 	return c
 }

@@ -29,19 +29,25 @@ func newSimRun(standalone bool) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run [--seeds A..B]",
 		Short: "Run seeds, and stop at the first that violates an invariant",
-		Long: `Each seed simulates a whole cluster under faults. If all pass, the command says what they
-have tested, what was allowed because of a fault, and how many crashed at each row of the
-crash table. If one fails, it prints the violation, and commands to repeat and shrink it.
+		Long: `Each seed simulates a whole cluster under faults. If a seed violates an invariant, the command
+prints the violation, saves the run in a replay file, and prints the commands that repeat and
+shrink it. If you interrupt the command, it names the seeds that were running.
 
-It exits with 1 on a violation. With 100 seeds or more under their own plans, it also
-does so if an invariant was never checked, a fault never injected, or a duty never ran.
-It also does so if no seed has injected the fault at a target of --at or --plan.
-If it is interrupted, it names the seeds that were running.
+If all seeds pass, the command says what they have tested, and which failures the checks have
+tolerated because an injected fault explains them. It then prints the crash table: the moments
+at which a crash is most dangerous, and how many seeds crashed a process at each.
 
-With --cover it repeats runs that passed a crash point at which no process has crashed,
-and injects the crash there. It exits with 1 if anything without an exemption remains
-uncovered. If 1,000 seeds or more have not passed a crash point, up to 3,000 further
-seeds search for it first. Of so many seeds, 3% must crash at each row of the crash table.`,
+The command exits with 1 if:
+  - a seed violates an invariant;
+  - you gave a target with --at or --plan, and no seed injected the fault there;
+  - 100 seeds or more ran without --plan, --at or --effects, and together they never checked
+    some invariant, injected some kind of fault, or ran some duty.
+
+--cover also demands a crash at every crash point, which is a place where the code sends an
+effect. If seeds passed a crash point but none crashed there, the command repeats such a run
+and injects the crash. It exits with 1 if anything remains untested that has no exemption in
+sim/coverage. With 1,000 seeds or more, it first tries up to 3,000 further seeds to reach the
+crash points that none has passed, and 3% of the seeds must crash at each row of the crash table.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			from, to, err := parseSeeds(seeds)
@@ -62,15 +68,15 @@ seeds search for it first. Of so many seeds, 3% must crash at each row of the cr
 		}),
 	}
 	f := c.Flags()
-	f.StringVar(&seeds, "seeds", "0..100", "a seed, or A..B: from A up to, not including, B")
+	f.StringVar(&seeds, "seeds", "0..100", "one seed, or A..B for the seeds from A up to, but not including, B")
 	f.BoolVar(&o.all, "all", false, "continue after a violation")
-	f.BoolVar(&o.cover, "cover", false, "fail where something was not reached")
+	f.BoolVar(&o.cover, "cover", false, "also fail if the seeds leave a crash point or anything else untested")
 	f.BoolVar(&o.counters, "counters", false, "also print every counter, and with --cover every exemption")
-	f.StringVar(&o.records.Dir, "record", o.records.Dir, "the folder into which the record of a failing run is written (empty: nowhere)")
-	f.StringVar(&o.page, "html", "", "write a run as a page: the first that fails, else the last")
+	f.StringVar(&o.records.Dir, "record", o.records.Dir, "the folder for the replay files of failing runs (empty: write none)")
+	f.StringVar(&o.page, "html", "", "write the first failing run, or else the last run, to this file as a web page")
 	f.IntVar(&o.parallel, "parallel", o.parallel, "seeds to run in parallel; standard output does not depend on it")
 	f.BoolVar(&o.progress, "progress", false, "print progress to standard error")
-	f.StringVar(&o.records.Mutant, "planted", "", "the name of the mutant in this build, for the record")
+	f.StringVar(&o.records.Mutant, "planted", "", "the name of the mutant (deliberate bug) in this build, which replay files then state")
 	flags.register(f)
 	return c
 }

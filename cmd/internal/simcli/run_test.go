@@ -33,7 +33,7 @@ func TestSimRecords(t *testing.T) {
 		{[]string{"sim", "replay", path, "--log"}, 0, " reply "},
 		{[]string{"sim", "replay", path, "--log"}, 0, sim.LogHeading + "     1 "},
 		{[]string{"sim", "replay", path, "--log"}, 0, " answer   to request "},
-		{[]string{"sim", "shrink", path}, 1, "the record has no violation"},
+		{[]string{"sim", "shrink", path}, 1, "the replay file has no violation"},
 		{[]string{"sim", "shrink", "6", "--effects", "200"}, 0, "there is nothing to shrink"},
 		{[]string{"sim", "run", "--seeds", "6..8", "--effects", "200", "--html", page, "--progress"}, 0, "page: "},
 	} {
@@ -91,7 +91,7 @@ func TestSimProgress(t *testing.T) {
 		p.ran(c, 1)
 	}
 	p.end()
-	if got := out.String(); !strings.HasPrefix(got, "3 of 3 seeds, ") || !strings.HasSuffix(got, " things reached, 1 broken\n") || strings.Count(got, "\n") != 1 {
+	if got := out.String(); !strings.HasPrefix(got, "3 of 3 seeds, ") || !strings.HasSuffix(got, " coverage goals reached, 1 failed\n") || strings.Count(got, "\n") != 1 {
 		t.Errorf("off a terminal it says %q", got)
 	}
 	if got := p.text(c, 0, 2*time.Second); !strings.Contains(got, "2500 effects/s, 0 of ") {

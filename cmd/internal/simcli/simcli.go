@@ -26,9 +26,14 @@ func newSim(standalone bool) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sim",
 		Short: "Run the deterministic simulator",
-		Long: `Runs stars, auditors and clients on a simulated object store and metastore. A seed decides
-the order of all effects and every fault, and the invariants are checked after each. The
-same seed always gives the same run, here and in "go test ./sim -seed N".`,
+		Long: `The simulator runs a whole cluster in one process: stars, auditors and clients, on models of
+the object store and the metastore. It delays and fails their effects (requests and timers),
+crashes them, and checks Nova's invariants after each effect.
+
+A seed is a number that decides the order of all effects, and every fault. With the same build,
+a seed always gives the same run, here and in "go test ./sim -seed N". The simulator saves a
+failing run in a replay file (*.record), which you can replay, and shrink to the events that
+cause the failure.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}

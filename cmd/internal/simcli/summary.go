@@ -51,11 +51,11 @@ func (o *simRun) summary(r *rangeResult) (text string) {
 	}
 	text = fmt.Sprintf("PASS: every invariant held in %s (%s).\n", human.Count(seeds, "simulated cluster"), which)
 	if runs > seeds {
-		text += fmt.Sprintf("They also held in %s, made to crash a process at each point that these had missed.\n", human.Count(runs-seeds, "extra run"))
+		text += fmt.Sprintf("They also held in %s, aimed at the crash points that those seeds had missed.\n", human.Count(runs-seeds, "extra run"))
 	}
 	text += "\n" + r.Totals.Text()
 	if o.cover {
-		text += "\nProcesses crashed at every crash point that these runs must reach. --counters accounts for the others.\n"
+		text += "\nProcesses crashed at every crash point that these runs must reach. --counters says why the others are exempt.\n"
 	}
 	return text + fmt.Sprintf("\n%s\nNext, try other seeds: %s\n", r.reached.CrashTable(), o.runCommand(r, r.To, r.To+seeds))
 }
