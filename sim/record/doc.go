@@ -12,7 +12,7 @@
 //
 // # The header
 //
-// docs/internals/reproduce.md shows a record.
+// sim/README.md shows a record.
 //
 //   - nova-record: the format version; a build refuses any other.
 //   - seed, plan, effects, instant: the run's inputs (effects 0: chosen by the seed); the plan has the
