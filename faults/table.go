@@ -35,7 +35,7 @@ var Table = [...]Row{
 	{
 		Name:     "intent-before-put",
 		Moment:   "after writing the intent of a new object, but nothing of the object",
-		Finds:    "the intent alone",
+		Finds:    "only the intent",
 		Harmless: "a retry takes over the intent and publishes; without a retry the orphan duty finds no object, and resolves the intent",
 		Cuts: []CutPlace{
 			{Boundary: "protocol.announceWriteIntent:txn", Side: Silent},

@@ -20,7 +20,7 @@ import (
 type simFlags struct{ simrun.Options }
 
 func (s *simFlags) register(f *pflag.FlagSet) {
-	f.StringVar(&s.Plan, "plan", "", `which faults to inject, and how often, such as "late=5000,slow=2500" or "none" (default: the seed chooses)`)
+	f.StringVar(&s.Plan, "plan", "", `which faults to inject, and how often, such as "late=5000,slow=2500" or "none"; commas or blanks separate the kinds (default: the seed chooses)`)
 	f.StringVar(&s.At, "at", "", `also crash a process at this target: a row of the crash table, such as "put-before-commit", or a step of faults/boundaries/list.txt. `+
 		`After a step, @ROLE selects the processes, and =before, =after or =silent says when they crash. `+
 		`=pause, =slow, =late, =lost-reply, =refusal, =jump or =damaged-row injects that fault instead. `+
