@@ -15,6 +15,7 @@ import (
 // The archive is made without its binaries.
 func TestTheArchiveHasItsPagesAndLicences(t *testing.T) {
 	tier.Tools(t)
+	t.Chdir(root)
 	dir := t.TempDir()
 	const script = `printf '#!/bin/sh\ntest $1 = build || exec go "$@"' >"$0/go" && chmod +x "$0/go" &&
 		GO="$0/go" deploy/dist.sh v "$0" linux/arm64 && tar -C "$0" -xzf "$0"/*.tar.gz`
@@ -42,6 +43,7 @@ func TestTheArchiveHasItsPagesAndLicences(t *testing.T) {
 
 func TestAModuleWithoutALicenceIsNotDistributed(t *testing.T) {
 	tier.Tools(t)
+	t.Chdir(root)
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, fstest.MapFS{
 		"go.mod":     {Data: []byte("module program\nrequire lib.test v0.0.0\nreplace lib.test => ./lib")},

@@ -257,6 +257,7 @@ func (c checklist) page() string {
 }
 
 func TestEveryRequirementHasATest(t *testing.T) {
+	t.Chdir(root)
 	c := checklist{}
 	c.read(t)
 	findings, err := os.ReadFile("docs/internals/findings.md")
@@ -306,6 +307,7 @@ func TestRequirementsAreReadFromComments(t *testing.T) {
 }
 
 func TestAHoleInTheChecklistIsSeen(t *testing.T) {
+	t.Chdir(root)
 	c := checklist{}
 	c.read(t)
 	for id, do := range map[string]func(){
@@ -323,6 +325,7 @@ func TestAHoleInTheChecklistIsSeen(t *testing.T) {
 }
 
 func TestDeparturesAreMarked(t *testing.T) {
+	t.Chdir(root)
 	for row, want := range map[string]string{
 		"| R1: says | does | why | test |":     "| R1 | **[Departure]",
 		"| R1: says | does | why | `a`, `b` |": " one | `a` `b` |",

@@ -10,6 +10,7 @@ import (
 
 func TestCIEndsWithTheCausesOfItsFailures(t *testing.T) {
 	tier.Tools(t)
+	t.Chdir(root)
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", `logs=$0; . .ci/steps
 		long() { seq 5000; echo '--- FAIL: TestX'; echo 'the cause' >&2; seq 5000; echo 'the command'; false; }
 		short() { printf 'no newline'; false; }

@@ -30,6 +30,7 @@ func (c checklist) countDepartures() (departing, total int) {
 }
 
 func TestREADMECountsTheDepartures(t *testing.T) {
+	t.Chdir(root)
 	c := checklist{}
 	c.read(t)
 	if faults := c.markDepartures(pageText(t, "docs/internals/findings.md")); len(faults) > 0 {

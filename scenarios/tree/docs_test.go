@@ -84,6 +84,7 @@ func pagesOf(t *testing.T, tree fs.FS) (pages []string) {
 }
 
 func TestDocsNameWhatExists(t *testing.T) {
+	t.Chdir(root)
 	tree := os.DirFS(".")
 	for _, page := range pagesOf(t, tree) {
 		for _, reference := range brokenReferences(tree, page, pageText(t, page)) {
@@ -102,6 +103,7 @@ func TestBrokenReferencesAreFound(t *testing.T) {
 }
 
 func TestTheIndexListsEveryPage(t *testing.T) {
+	t.Chdir(root)
 	index, err := os.ReadFile("docs/README.md")
 	if err != nil {
 		t.Fatal(err)

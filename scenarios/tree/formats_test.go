@@ -24,6 +24,7 @@ var asksForAFormat = map[string]string{
 
 // Scripts, bounded models and tests of machines run what a new cluster runs.
 func TestOnlyItsOwnTestsAskForAnOldFormat(t *testing.T) {
+	t.Chdir(root)
 	inGo, inScript := regexp.MustCompile(`\.InFormat\(`), regexp.MustCompile(`format=\d`)
 	var found []string
 	check := func(file, _ string, src []byte) {

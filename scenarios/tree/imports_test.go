@@ -179,6 +179,7 @@ func ignored(f *ast.File) bool {
 }
 
 func TestLayers(t *testing.T) {
+	t.Chdir(root)
 	seen := map[string]bool{}
 	sources(t, func(file, pkg string, src []byte) {
 		f, err := parser.ParseFile(token.NewFileSet(), file, src, parser.ImportsOnly|parser.ParseComments)
@@ -212,6 +213,7 @@ func TestLayers(t *testing.T) {
 
 // The core starts nothing and waits for nothing.
 func TestTheCoreStartsNothing(t *testing.T) {
+	t.Chdir(root)
 	sources(t, func(file, pkg string, src []byte) {
 		if l, ok := layerOf(pkg); !ok || !l.pure || strings.HasSuffix(file, "_test.go") {
 			return

@@ -21,6 +21,7 @@ func pageText(t *testing.T, page string) string {
 
 // The glossary prints each term in bold, once.
 func TestATermHasOneMeaning(t *testing.T) {
+	t.Chdir(root)
 	terms := map[string]bool{}
 	for _, term := range glossaryTerm.FindAllString(strings.ToLower(pageText(t, "docs/reference/words.md")), -1) {
 		if terms[term] {
@@ -45,6 +46,7 @@ const releasedPages = `
 	operations/install operations/kubernetes operations/proxies serve servers stores`
 
 func TestThePagesThatReleasesNameExist(t *testing.T) {
+	t.Chdir(root)
 	for name := range strings.FieldsSeq(releasedPages) {
 		if page := "docs/" + name + ".md"; !exists(os.DirFS("."), page) {
 			t.Errorf("a release names %s: keep the page, if only with a link to its successor", page)

@@ -42,6 +42,7 @@ var kinds = map[string]string{"core.KDelete": "core.Delete", "core.KList": "core
 
 // Spec ND5, R58.
 func TestWhoDestroysAndWhoLists(t *testing.T) {
+	t.Chdir(root)
 	found := map[string][]string{}
 	sources(t, func(file, pkg string, src []byte) {
 		if !strings.HasPrefix(pkg, "core/") || pkg == "core/guard" || strings.HasSuffix(file, "_test.go") {

@@ -34,6 +34,7 @@ func goList(t *testing.T, args ...string) []string {
 }
 
 func TestThePublicPackagesAreFixed(t *testing.T) {
+	t.Chdir(root)
 	all := goList(t, "-find", "./...")
 	for _, path := range all {
 		if !strings.Contains(path+"/", "/internal/") && !slices.Contains(public, strings.TrimPrefix(path, module+"/")) {
@@ -49,6 +50,7 @@ func TestThePublicPackagesAreFixed(t *testing.T) {
 
 // Linking and starting the servers costs more than these tests do on internal/testkit/memstores.
 func TestTestsAboveTheAdaptersLinkNoServer(t *testing.T) {
+	t.Chdir(root)
 	mayLink := []string{"prod/embedded", "prod/embedded/embeddedtest", "prod/etcdmeta", "prod/s3store"}
 	args := []string{"-test", "-f", `{{.ImportPath}}{{range .Deps}},{{.}}{{end}}`}
 	for _, path := range goList(t, "-find", "./prod/...") {

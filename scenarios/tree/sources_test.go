@@ -2,7 +2,6 @@ package tree
 
 import (
 	"io/fs"
-	"log"
 	"os"
 	"path"
 	"path/filepath"
@@ -10,13 +9,9 @@ import (
 	"testing"
 )
 
-// TestMain runs the tests at the root of the tree.
-func TestMain(m *testing.M) {
-	if err := os.Chdir("../.."); err != nil {
-		log.Fatal(err)
-	}
-	os.Exit(m.Run())
-}
+// root is the top of the tree, to which each test changes. If TestMain did that, the go command would not see which
+// files the tests read, and would repeat a cached result after they have changed.
+const root = "../.."
 
 // sources calls f for every Go file of the module that a build could take.
 func sources(t *testing.T, f func(file, pkg string, src []byte)) {

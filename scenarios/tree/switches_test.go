@@ -13,6 +13,7 @@ import (
 // A switch is a line that asks whether a dial is zero. Each makes tests run code that production
 // does not, so their number must not grow. The rule is in core/doc.go.
 func TestTheCoreHasFewSwitches(t *testing.T) {
+	t.Chdir(root)
 	const most = 25
 	var tests []string
 	for field := range reflect.TypeFor[core.Dials]().Fields() {

@@ -9,6 +9,7 @@ import (
 
 // A wrong clock expires records early.
 func TestEveryServiceStartsAfterTheClockIsSet(t *testing.T) {
+	t.Chdir(root)
 	units, err := filepath.Glob("deploy/*.service")
 	if err != nil || len(units) == 0 {
 		t.Fatalf("there are %d units: %v", len(units), err)
