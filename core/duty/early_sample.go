@@ -58,7 +58,8 @@ func (f *failedSamples) shares(now core.Ms, d *core.Dials, s *footerSample) []in
 	if len(s.shares) > 0 || !s.unsure {
 		return s.shares
 	}
-	if f.inSurvey = true; f.since == 0 || f.since > now {
+	f.inSurvey = true
+	if f.since == 0 || f.since > now {
 		f.since = now
 	}
 	if now >= f.since+plan.BetweenRounds(d) {

@@ -18,7 +18,8 @@ const mostSamples = 16
 type slotSample struct {
 	bytes  int64
 	stride int64
-	slots  []uint64 // immutable
+	slots  [mostSamples]uint64 // no slice, so that a Backlog can be compared
+	count  int                 // of slots
 }
 
 func (s *slotSample) add(slot uint64, bytes int64) {
@@ -26,16 +27,16 @@ func (s *slotSample) add(slot uint64, bytes int64) {
 	if s.stride == 0 {
 		s.stride = bytes
 	}
-	for int64(len(s.slots))*s.stride < s.bytes {
-		if len(s.slots) < mostSamples {
-			s.slots = append(slices.Clip(s.slots), slot)
+	for int64(s.count)*s.stride < s.bytes {
+		if s.count < mostSamples {
+			s.slots[s.count] = slot
+			s.count++
 			continue
 		}
-		half := make([]uint64, mostSamples/2)
-		for i := range half {
-			half[i] = s.slots[2*i]
+		s.count, s.stride = mostSamples/2, 2*s.stride
+		for i := range s.count {
+			s.slots[i] = s.slots[2*i]
 		}
-		s.slots, s.stride = half, 2*s.stride
 	}
 }
 
@@ -45,7 +46,7 @@ func (l *Backlog) SlotsToSample(d *core.Dials) []uint64 {
 	if !l.fillsCache(d) {
 		return nil
 	}
-	return l.sample.slots
+	return slices.Clone(l.sample.slots[:l.sample.count])
 }
 
 // WholeShare is the LargeShare of a slot without a small range.

@@ -18,11 +18,11 @@ func TestASampleIsSpreadEvenlyOverTheBytes(t *testing.T) {
 			s.add(uint64(slot), bytes)
 			ends = append(ends, s.bytes)
 		}
-		n := int64(len(s.slots))
+		n := int64(s.count)
 		if n > mostSamples || n*s.stride < s.bytes || (s.stride > ends[0] && n <= mostSamples/2) {
 			t.Fatalf("%d entries of %d bytes stand for %d bytes", n, s.stride, s.bytes)
 		}
-		for i, slot := range s.slots {
+		for i, slot := range s.slots[:n] {
 			if want, _ := slices.BinarySearch(ends, int64(i)*s.stride+1); slot != uint64(want) {
 				t.Fatalf("entry %d is slot %d, want %d", i, slot, want)
 			}
