@@ -140,6 +140,9 @@ func (e *evidence) learnRefs(op *core.Op, r *core.Reply) {
 		s.spans.remove(from, end)
 		s.looked.add(from, max(known, min(end, s.owedEnd())))
 	}
+	if e.isOf(keys.Retention) && len(page) > 0 && page[0].First < from {
+		d.fold(from, endless, 0) // A rewrite has replaced the earlier pages' refs, but their records keep their times.
+	}
 	for i := range page {
 		e.putRef(s, &page[i])
 	}
