@@ -1,0 +1,85 @@
+package pebblemeta
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+)
+
+const (
+	// fileFormat tells damage within the last log from its torn end. Pebble cannot lower a directory's format, so
+	// raising this one would keep earlier releases from opening it.
+	fileFormat = pebble.FormatTableFormatV6
+	// A memtable gets one part in memtableShare of the memory, up to mostMemtable. A start reads as much of the log.
+	memtableShare, mostMemtable = 8, 64 << 20
+	// openTables bounds the file descriptors that the store takes from the clients.
+	openTables = 256
+	// manifestBytes bounds the list of changes to the tables, which a start reads.
+	manifestBytes = 4 << 20
+	// filterBits for each key let 99 of 100 lookups of an absent row skip a table. Most puts are of new rows.
+	filterBits = 10
+)
+
+func (d *Database) options() *pebble.Options {
+	c := &d.config
+	o := &pebble.Options{
+		FS: c.FS, ErrorIfNotExists: !c.Create, FormatMajorVersion: fileFormat,
+		CacheSize: c.MemoryBytes, MemTableSize: uint64(min(c.MemoryBytes/memtableShare, mostMemtable)),
+		MaxOpenFiles: openTables, MaxManifestFileSize: manifestBytes,
+		Logger: logger{d},
+		EventListener: &pebble.EventListener{
+			// Pebble would repeat a failed flush or compaction without a pause.
+			BackgroundError: func(err error) { d.exit(classify(err)) },
+			DataCorruption:  func(i pebble.DataCorruptionInfo) { d.exit(damaged(fmt.Errorf("%s: %w", i.Path, i.Details))) },
+		},
+	}
+	o.Levels[0].FilterPolicy = bloom.FilterPolicy(filterBits) // The other levels inherit it.
+	return o
+}
+
+func (d *Database) openPebble() (err error) {
+	defer d.exitOnPanic()
+	d.pebble, err = pebble.Open(d.config.Dir, d.options())
+	return classify(err)
+}
+
+func damaged(cause error) error { return fmt.Errorf("%w: %w", ErrDamaged, cause) }
+
+// classify wraps ErrDamaged around Pebble's reports of bad or missing files.
+func classify(err error) error {
+	if pebble.IsCorruptionError(err) || errors.Is(err, pebble.ErrDBDoesNotExist) || errors.Is(err, fs.ErrNotExist) {
+		return damaged(err)
+	}
+	return err
+}
+
+// exit never returns. If Pebble's Fatalf did, Pebble would report a failed commit as a success.
+func (d *Database) exit(cause error) {
+	d.config.Exit(cause)
+	select {}
+}
+
+// exitOnPanic is deferred. Pebble panics if it cannot begin a new log, as on a full disk.
+func (d *Database) exitOnPanic() {
+	switch cause := recover().(type) {
+	case nil:
+	case error:
+		d.exit(classify(cause))
+	default:
+		d.exit(fmt.Errorf("%v", cause))
+	}
+}
+
+// logger is Pebble's.
+type logger struct{ db *Database }
+
+func (logger) Infof(string, ...any) {}
+
+func (l logger) Errorf(format string, args ...any) {
+	l.db.config.Log.Error("the metastore reports an error", "err", fmt.Sprintf(format, args...))
+}
+
+func (l logger) Fatalf(format string, args ...any) { l.db.exit(fmt.Errorf(format, args...)) }
