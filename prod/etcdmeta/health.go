@@ -28,6 +28,9 @@ type Member struct {
 	Quota   int64    `json:"quota"`  // with so many bytes it is full
 }
 
+// PebbleVersion is the version that nova serve reports on its socket if its metastore is Pebble.
+const PebbleVersion = "pebble"
+
 // healthWithin bounds what one member is waited for.
 const healthWithin = 3 * time.Second
 
