@@ -36,6 +36,15 @@ func Running() core.Dials {
 // server has fewer slots to absorb.
 const TakeOverBackupEvery = time.Minute
 
+// TakeOverWaitingRows is how many span rows may wait for a rewrite in a server with --take-over and so much memory.
+// Each deployment loads every row while no server takes appends.
+func TakeOverWaitingRows(memoryMiB int64) int64 { return 512 * memoryMiB }
+
+// PebbleQuota is the default of --etcd-quota-mib on a disk of so many bytes. A quota counts a row at several times
+// its size in the files, which leaves room for compactions and for the other files. A quarter of the quota
+// bounds the rows that wait, so a small one causes more rounds of rewrites.
+func PebbleQuota(diskBytes int64) int64 { return min(max(diskBytes/2, EtcdQuota), 16<<30) }
+
 // AppendLinger is how long a batch waits for others while a slot is being written.
 const AppendLinger = 4 * time.Millisecond
 

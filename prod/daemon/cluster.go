@@ -51,8 +51,12 @@ type Config struct {
 	Looks            bool  // whoever opens the cluster only looks: nothing is written, not even to find out what a store can do
 	Migrating        bool  // the caller is the migration: streams in format 0 are not refused
 	EtcdQuota        int64 // bytes; counts only if etcd reports no quota; 0 is etcd's default of 2 GiB
-	// SharedMemory is the bytes of memory of a process that runs etcd itself; 0: the metastore has its own.
+	// SharedMemory is the bytes of memory of a process that runs the metastore itself; 0: the metastore has its own.
 	SharedMemory int64
+	// RowsOnDisk says that such a metastore, unlike etcd, needs no memory for each row.
+	RowsOnDisk bool
+	// MostWaitingRows begins a round of rewrites in a metastore with RowsOnDisk; 0: only the quota does.
+	MostWaitingRows int64
 	// Heap returns core.Space.Heap, which counts only with SharedMemory; may be nil.
 	Heap func() int64
 	// Clock is the clock of the process's stars, auditors and sessions; nil is WallClock.
@@ -107,7 +111,7 @@ type Cluster struct {
 	unprobed bool       // the stores are not asked what they can do
 	move     move
 
-	embedsMetastore bool // etcd runs in this process
+	embedsMetastore bool // the metastore runs in this process
 
 	latest       atomic.Pointer[format.Membership] // as it was read last; nil: as at the start
 	replications replications
@@ -186,7 +190,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
 	cl.Spell, cl.embedsMetastore = c.Spell, c.SharedMemory > 0
 	cl.unprobed, cl.Where = c.Unprobed, c.Where
-	cl.pressure.MostRows = c.SharedMemory * pressure.RowsPerMiB >> 20
+	cl.pressure.ShareMemory(c.SharedMemory, c.RowsOnDisk, c.MostWaitingRows)
 	if local := c.S3.Backend; local != nil {
 		cl.pressure.Disk = func() error { return cl.admitToDisk(local.Disk()) }
 	}

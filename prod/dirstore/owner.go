@@ -25,7 +25,7 @@ import (
 // Config says which directory a server owns, and what else needs room on its disk.
 type Config struct {
 	Dir           string
-	MetastoreFile string // etcd's, which need not exist yet
+	MetastoreFile string // the metastore's file or folder, which need not exist yet
 	StagingBytes  int64
 	Log           *slog.Logger
 	Now           func() core.Ms // nil is the wall clock
@@ -213,14 +213,37 @@ func (o *Owner) measure() (s3store.Disk, error) {
 	return s3store.Disk{Bytes: u.Bytes, FreeBytes: u.FreeBytes, Inodes: u.Inodes, FreeInodes: u.FreeInodes, Volatile: u.Volatile}, err
 }
 
+// metastoreBytes returns the size of the metastore's file, or of the files in its folder.
+func (o *Owner) metastoreBytes() (bytes int64, err error) {
+	path := o.config.MetastoreFile
+	info, err := o.fs.Stat(path)
+	if err != nil {
+		return 0, err
+	} else if !info.IsDir() {
+		return info.Size(), nil
+	}
+	folder, err := o.fs.OpenFile(path, os.O_RDONLY)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = folder.Close() }() // It was only read.
+	files, err := folder.ReadDir(-1)
+	for _, file := range files {
+		if info, err := file.Info(); err == nil { // A compaction may have just removed it.
+			bytes += info.Size()
+		}
+	}
+	return bytes, err
+}
+
 // sample measures the disk, and fits the ballast to it.
 func (o *Owner) sample() error {
 	disk, err := o.measure()
 	if err != nil {
 		return err
 	}
-	if info, err := o.fs.Stat(o.config.MetastoreFile); err == nil {
-		o.needs.metastore = info.Size()
+	if bytes, err := o.metastoreBytes(); err == nil {
+		o.needs.metastore = bytes
 	}
 	if released, err := o.ballast.adjust(o.space.record(disk, o.needs), o.needs.minFree()); err != nil {
 		o.config.Log.Warn("the ballast cannot be changed", "err", err)

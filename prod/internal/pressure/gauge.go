@@ -45,6 +45,8 @@ type Gauge struct {
 	// MostRows is that of core.Space. Set it before the first use.
 	MostRows int64
 
+	rowsOnDisk bool // Slowing appends would free no memory.
+
 	mu        sync.Mutex
 	space     core.Space
 	memory    memory

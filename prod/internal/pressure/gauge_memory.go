@@ -18,6 +18,15 @@ import (
 // countEvery is the time between two counts of the span rows. etcd visits each row, and delays writes meanwhile.
 const countEvery = time.Minute
 
+// ShareMemory tells the gauge that the metastore runs in this process, which has so many bytes; see daemon.Config.
+// Call it before the first use.
+func (g *Gauge) ShareMemory(bytes int64, rowsOnDisk bool, mostWaitingRows int64) {
+	g.MostRows, g.rowsOnDisk = bytes*RowsPerMiB>>20, rowsOnDisk
+	if rowsOnDisk {
+		g.MostRows = 3 * mostWaitingRows // plan.RowBudget is a third.
+	}
+}
+
 // CountSpanRows keeps core.Space.SpanRows up to date until ctx ends.
 func (g *Gauge) CountSpanRows(ctx context.Context, meta exec.Database) {
 	for wait.Sleep(ctx, countEvery) == nil {
@@ -103,7 +112,7 @@ func (g *Gauge) AdmitRow(sender tenant.ID, addsRow func() bool) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now, s := time.Now(), g.spaceLocked()
-	if !g.memory.slowsAppends(now, s) || !addsRow() || g.memory.admit(now, s, sender) {
+	if g.rowsOnDisk || !g.memory.slowsAppends(now, s) || !addsRow() || g.memory.admit(now, s, sender) {
 		return nil
 	}
 	return fmt.Errorf("nothing was appended, so retry when rewrites have made room; %s: %s", shortage(s), moreOwnMemory(s))
