@@ -107,10 +107,12 @@ func (d *Database) readState() (state, error) {
 	case layout != "" && layout != layoutVersion:
 		return state{}, fmt.Errorf("%w: its layout is %q", ErrLaterRelease, layout)
 	case layout == "" || len(states) != 1:
-		return state{}, damaged(errors.New("some transactions are missing, as after the loss of a log file"))
+		return state{}, damaged(errGap)
 	}
 	return states[0], nil
 }
+
+var errGap = errors.New("some transactions are missing, as after the loss of a log file")
 
 // ErrLaterRelease is wrapped by the error of Open for a store that this release cannot read.
 var ErrLaterRelease = errors.New("a later release has written it")

@@ -4,9 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strconv"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 )
 
 const (
@@ -26,7 +29,7 @@ const (
 func (d *Database) options() *pebble.Options {
 	c := &d.config
 	o := &pebble.Options{
-		FS: c.FS, ErrorIfNotExists: !c.Create, FormatMajorVersion: fileFormat,
+		FS: d.files(), ErrorIfNotExists: !c.Create, FormatMajorVersion: fileFormat,
 		CacheSize: c.MemoryBytes, MemTableSize: uint64(min(c.MemoryBytes/memtableShare, mostMemtable)),
 		MaxOpenFiles: openTables, MaxManifestFileSize: manifestBytes,
 		Logger: logger{d},
@@ -43,7 +46,23 @@ func (d *Database) options() *pebble.Options {
 func (d *Database) openPebble() (err error) {
 	defer d.exitOnPanic()
 	d.pebble, err = pebble.Open(d.config.Dir, d.options())
-	return classify(err)
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, new(syscall.Errno)):
+		return classify(err)
+	case d.hasLaterFormat():
+		return fmt.Errorf("%w: %w", ErrLaterRelease, err)
+	}
+	// The file system has answered, and Pebble rejects the files. It does not mark all such errors, for example
+	// that of a table that is too short.
+	return damaged(err)
+}
+
+func (d *Database) hasLaterFormat() bool {
+	marker, _ := atomicfs.ReadMarker(d.files(), d.config.Dir, "format-version") // "" is no format.
+	format, err := strconv.ParseUint(marker, 10, 64)
+	return err == nil && pebble.FormatMajorVersion(format) > fileFormat
 }
 
 func damaged(cause error) error { return fmt.Errorf("%w: %w", ErrDamaged, cause) }
@@ -62,7 +81,7 @@ func (d *Database) exit(cause error) {
 	select {}
 }
 
-// exitOnPanic is deferred. Pebble panics if it cannot begin a new log, as on a full disk.
+// exitOnPanic is deferred. Pebble reports some errors by a panic.
 func (d *Database) exitOnPanic() {
 	switch cause := recover().(type) {
 	case nil:
@@ -82,4 +101,13 @@ func (l logger) Errorf(format string, args ...any) {
 	l.db.config.Log.Error("the metastore reports an error", "err", fmt.Sprintf(format, args...))
 }
 
-func (l logger) Fatalf(format string, args ...any) { l.db.exit(fmt.Errorf(format, args...)) }
+// Fatalf passes on the error among its arguments, since the remedy for a full disk depends on that.
+func (l logger) Fatalf(format string, args ...any) {
+	cause := fmt.Errorf(format, args...)
+	for _, arg := range args {
+		if err, ok := arg.(error); ok {
+			cause = classify(err)
+		}
+	}
+	l.db.exit(cause)
+}

@@ -1,0 +1,72 @@
+package pebblemeta
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// files is the file system as Pebble sees it. A failed write ends the process before Pebble learns of it.
+// Pebble would lose the cause: if it cannot begin a new log, it panics in a way that nobody can recover from.
+type files struct {
+	vfs.FS
+	db *Database
+}
+
+func (d *Database) files() files { return files{cmp.Or(d.config.FS, vfs.Default), d} }
+
+func (f files) must(err error) {
+	if err != nil {
+		f.db.exit(classify(err))
+	}
+}
+
+// Create syncs the folder before it creates a marker, which is the file that names the current manifest. Pebble
+// syncs the folder only after it has created both. A power cut could then keep the marker alone, and the store
+// would not open again.
+func (f files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if strings.HasPrefix(f.PathBase(name), "marker.") {
+		folder, err := f.OpenDir(f.PathDir(name))
+		f.must(err)
+		f.must(errors.Join(folder.Sync(), folder.Close()))
+	}
+	created, err := f.FS.Create(name, category)
+	f.must(err)
+	return file{created, f}, err
+}
+
+func (f files) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	reused, err := f.FS.ReuseForWrite(old, name, category)
+	f.must(err)
+	return file{reused, f}, err
+}
+
+func (f files) OpenDir(name string) (vfs.File, error) {
+	folder, err := f.FS.OpenDir(name)
+	if err != nil {
+		return nil, err
+	}
+	return file{folder, f}, nil
+}
+
+// file is a file that Pebble writes, or a folder that it syncs.
+type file struct {
+	vfs.File
+	of files
+}
+
+func (f file) Write(p []byte) (int, error) {
+	n, err := f.File.Write(p)
+	return n, f.checked(err)
+}
+
+func (f file) Sync() error     { return f.checked(f.File.Sync()) }
+func (f file) SyncData() error { return f.checked(f.File.SyncData()) }
+func (f file) Close() error    { return f.checked(f.File.Close()) }
+
+func (f file) checked(err error) error {
+	f.of.must(err)
+	return err
+}
