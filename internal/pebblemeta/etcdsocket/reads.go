@@ -17,6 +17,9 @@ import (
 // historyKey is the key with which etcdmeta.Database.History probes for the oldest revision.
 const historyKey = "history"
 
+// afterAllKeys is etcd's end of a range without one. A client without a prefix sends it.
+const afterAllKeys = "\x00"
+
 // rows is etcd's key-value service.
 type rows struct {
 	pb.UnimplementedKVServer
@@ -48,12 +51,12 @@ func (k *rows) scanOf(r *pb.RangeRequest) (core.Op, error) {
 		return core.Scan(from, from+"\x00", 1), nil
 	case r.Limit <= 0 && !r.CountOnly: // The reply would have no bound.
 		return core.Op{}, errUnsupported
-	case end == keys.PrefixEnd(k.prefix):
+	case end == keys.PrefixEnd(k.prefix), end == afterAllKeys:
 		return core.Scan(from, "", int(min(r.Limit, math.MaxInt32))), nil
 	}
 	end, err := k.keyOf(r.RangeEnd)
-	if end <= from { // The range has no row, and the store would take an empty end for the last.
-		from, end = "\x00", "\x00"
+	if end <= from { // The store refuses an empty range, but this one has no row either.
+		from, end = "", "\x00"
 	}
 	return core.Scan(from, end, int(min(r.Limit, math.MaxInt32))), err
 }

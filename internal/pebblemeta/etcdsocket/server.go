@@ -7,6 +7,7 @@ package etcdsocket
 import (
 	"context"
 	"net"
+	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -24,7 +25,10 @@ const (
 )
 
 // Server answers on one listener.
-type Server struct{ grpc *grpc.Server }
+type Server struct {
+	grpc    *grpc.Server
+	serving sync.WaitGroup
+}
 
 // Serve begins to answer, and takes over the listener. The clients' keys begin with prefix, and the store's do not.
 func Serve(listener net.Listener, db *pebblemeta.Database, prefix string) *Server {
@@ -35,12 +39,16 @@ func Serve(listener net.Listener, db *pebblemeta.Database, prefix string) *Serve
 	pb.RegisterLeaseServer(s, granted)
 	pb.RegisterMaintenanceServer(s, &maintenance{db: db})
 	pb.RegisterClusterServer(s, &cluster{})
-	go func() { _ = s.Serve(listener) }() // It waits out temporary errors, and otherwise ends only at Close.
-	return &Server{s}
+	server := &Server{grpc: s}
+	server.serving.Go(func() { _ = s.Serve(listener) }) // It waits out temporary errors, and otherwise ends only at Close.
+	return server
 }
 
 // Close ends all connections and calls, and closes the listener.
-func (s *Server) Close() { s.grpc.Stop() }
+func (s *Server) Close() {
+	s.grpc.Stop()
+	s.serving.Wait() // If Serve has not begun yet, it is the one to close the listener.
+}
 
 func header(revision int64) *pb.ResponseHeader {
 	return &pb.ResponseHeader{MemberId: memberID, Revision: revision, RaftTerm: 1}
