@@ -25,6 +25,8 @@ type metastore struct {
 	db      exec.Database
 	ttl     core.Ms
 	session exec.Session
+	// keepsNamedOnly is set for a store that can read an old revision only if a page has named it.
+	keepsNamedOnly bool
 }
 
 const longTTL = core.Ms(3_600_000)
@@ -98,50 +100,63 @@ func TestPostgresConforms(t *testing.T) {
 	for name, db := range map[string]exec.Database{"etcd": etcd, "direct": direct, "pgbouncer": open(server.Bouncer(), "pooled")} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for i, c := range scenarios.Cases() {
-				kind, _, _ := strings.Cut(c.Name, ":")
-				if !slices.Contains([]string{"get", "scan", "txn", "session"}, kind) {
-					continue
-				}
-				ttl := longTTL
-				if strings.Contains(c.Name, "expires") {
-					ttl = 3000
-				}
-				t.Run(c.Name, func(t *testing.T) {
-					c.Run(t, scenarios.Setting{Host: newMetastore(t, db, ttl), Prefix: fmt.Sprintf("c%02d/", i)})
-				})
-			}
+			runMetastoreCases(t, db)
+		})
+	}
+}
+
+func runMetastoreCases(t *testing.T, db exec.Database) {
+	for i, c := range scenarios.Cases() {
+		kind, _, _ := strings.Cut(c.Name, ":")
+		if !slices.Contains([]string{"get", "scan", "txn", "session"}, kind) {
+			continue
+		}
+		ttl := longTTL
+		if strings.Contains(c.Name, "expires") {
+			ttl = 3000
+		}
+		t.Run(c.Name, func(t *testing.T) {
+			c.Run(t, scenarios.Setting{Host: newMetastore(t, db, ttl), Prefix: fmt.Sprintf("c%02d/", i)})
 		})
 	}
 }
 
 // compareAtRandom insists on equal replies, revisions included, from two empty metastores.
-func compareAtRandom(t *testing.T, etcd, postgres *metastore) {
+func compareAtRandom(t *testing.T, etcd, other *metastore) {
 	r := rand.New(rand.NewPCG(1, 2))
 	same := func(what string, got, want core.Reply) {
 		if got.Outcome != want.Outcome || got.Rev != want.Rev || got.Val != want.Val || got.More != want.More || !slices.Equal(got.Rows, want.Rows) {
-			t.Fatalf("%q:\nPostgreSQL: %+v\netcd: %+v", what, got, want)
+			t.Fatalf("%q:\ngot: %+v\netcd: %+v", what, got, want)
 		}
 	}
 	both := func(op core.Op) core.Reply {
 		want := etcd.Do(op)
-		same(op.String(), postgres.Do(op), want)
+		same(op.String(), other.Do(op), want)
 		return want
 	}
 	var outcomes [core.Outcomes]int
-	newest := int64(1)
+	newest, named := int64(1), []int64{0}
+	anyRevision := func() int64 {
+		if other.keepsNamedOnly {
+			return append(named, newest, newest+1)[r.IntN(len(named)+2)]
+		}
+		return r.Int64N(newest + 2)
+	}
 	for step := range 800 {
 		reply := both(randomTxn(r, func(key string) int64 { return both(core.Get(key)).Rev }))
 		outcomes[reply.Outcome]++
 		newest = max(newest, reply.Rev)
 		if step%100 == 99 {
 			etcd.EndSession()
-			postgres.EndSession()
+			other.EndSession()
 		}
-		both(core.ScanAt(randomKey(r), randomKey(r), 1+r.IntN(8), r.Int64N(newest+2)))
-		both(core.ScanAt(randomKey(r), "", 1+r.IntN(200), r.Int64N(newest+2)))
+		if step%8 == 0 {
+			named = append(named, both(core.Scan(randomKey(r), "", 1)).Rev)
+		}
+		both(core.ScanAt(randomKey(r), randomKey(r), 1+r.IntN(8), anyRevision()))
+		both(core.ScanAt(randomKey(r), "", 1+r.IntN(200), anyRevision()))
 		scans := []core.Op{core.Scan(randomKey(r), "", 3), core.Scan(randomKey(r), "s", 1)}
-		pages, err := exec.ScanMany(t.Context(), postgres.session, scans)
+		pages, err := exec.ScanMany(t.Context(), other.session, scans)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// betweenPages is how long a reader may always pause, even with a shorter history. A backup writes a part to the
-	// buckets between two pages.
+	// betweenPages is how long a reader that has asked for a revision may pause, even with a shorter history.
+	// A backup writes a part to the buckets between two pages.
 	betweenPages = 2 * time.Minute
 	// beforeFirstPage is how long a backup may take to flush the change log. No store accepts a slower backup.
 	beforeFirstPage = time.Hour

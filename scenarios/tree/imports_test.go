@@ -21,6 +21,8 @@ const (
 	memstores = "internal/testkit/memstores"
 	// commands is the layer between prod and cmd: the work of commands that host seeds run too.
 	commands = "internal/commands/..."
+	// metastore implements interfaces of prod, as a peer of prod/etcdmeta.
+	metastore = "internal/pebblemeta/..."
 )
 
 // layer says what the packages of one folder may import of this module, and of
@@ -50,9 +52,9 @@ var layers = []layer{
 	{folder: "internal/testkit/certtest"},
 	{folder: "internal/datadir", may: []string{"core", "core/backup", "core/keys", "internal/leases", "internal/rowcache", "internal/wait"}, tests: []string{"core/format"}, foreign: []string{"go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
 	{folder: "internal/leases", pure: true, may: []string{"core", "core/format", "core/keys"}},
-	{folder: "internal/revisions", may: []string{"core", "core/backup"}, tests: []string{"core/keys"}},
-	{folder: "internal/pebblemeta", may: []string{"core", "internal/leases", "internal/remedy", "internal/revisions", "prod/exec"}, foreign: []string{"github.com/cockroachdb/pebble"}},
-	{folder: "internal/pebblemeta/etcdsocket", may: []string{"core", "core/keys", "internal/pebblemeta", "prod/etcdmeta"}, foreign: []string{"go.etcd.io", "google.golang.org"}},
+	{folder: "internal/revisions", may: []string{"core", "core/backup"}, tests: []string{"core/format", "core/keys", "internal/testkit/machinetest"}},
+	{folder: "internal/pebblemeta", may: []string{"core", "internal/leases", "internal/remedy", "internal/revisions", "prod/exec"}, tests: []string{"core/format", "core/keys", "sim/world"}, foreign: []string{"github.com/cockroachdb/pebble"}},
+	{folder: "internal/pebblemeta/etcdsocket", may: []string{"core", "core/keys", "internal/pebblemeta", "prod/etcdmeta"}, tests: []string{"prod/exec"}, foreign: []string{"github.com/cockroachdb/pebble", "go.etcd.io", "go.uber.org/zap", "google.golang.org"}},
 	{folder: "internal/reload", foreign: []string{"github.com/aws"}},
 	{folder: "internal/provider/...", may: []string{"core", "internal/provider", "internal/reload"}, foreign: []string{"github.com/Azure/azure-sdk-for-go", "golang.org/x/oauth2", "golang.org/x/time"}},
 	{folder: "internal/remedy"},
@@ -103,7 +105,7 @@ var layers = []layer{
 }
 
 // testOnly is what any test file may import.
-var testOnly = []string{"pgregory.net/rapid", "github.com/google/go-cmp"}
+var testOnly = []string{"pgregory.net/rapid", "github.com/google/go-cmp", "github.com/anishathalye/porcupine"}
 
 // impure is what a pure package may not import, with everything below it: what
 // reads a clock, draws a number, waits, starts something or does I/O.
@@ -139,7 +141,7 @@ func judge(pkg, imported string, isTest bool) string {
 		inner, ok = ".", true
 	}
 	if ok {
-		if holds("internal/...", pkg) && holds("prod/...", inner) && !holds(testkit, pkg) && !holds(commands, pkg) { // Whatever the table says.
+		if holds("internal/...", pkg) && holds("prod/...", inner) && !holds(testkit, pkg) && !holds(commands, pkg) && !holds(metastore, pkg) { // Whatever the table says.
 			return fmt.Sprintf("%s serves several layers, so not even its tests may import %s", pkg, imported)
 		}
 		if holds(testkit, inner) && !isTest && !holds(testkit, pkg) && !holds("scenarios/...", pkg) {
