@@ -57,7 +57,6 @@ func TestPebbleConforms(t *testing.T) {
 		"socket": openPebbleBySocket,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			runMetastoreCases(t, open(t))
 			t.Run("random", func(t *testing.T) {
 				etcd := etcdmeta.Database{Client: embeddedtest.Start(t).Client(), Prefix: "/conform/"}
