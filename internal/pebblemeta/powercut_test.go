@@ -115,10 +115,9 @@ func TestNobodySeesAWriteBeforeItsSync(t *testing.T) {
 		slow.Store(true)
 		send := func(want core.Outcome, ws ...core.Write) {
 			go func() {
-				if reply, err := db.Txn(t.Context(), ws); reply.Outcome != want {
-					t.Errorf("%s ends with %v: %v", core.Txn(ws...), reply.Outcome, err)
+				if reply, _ := db.Txn(t.Context(), ws); reply.Outcome == want {
+					answered.Add(1)
 				}
-				answered.Add(1)
 			}()
 			synctest.Wait()
 		}
@@ -138,7 +137,7 @@ func TestNobodySeesAWriteBeforeItsSync(t *testing.T) {
 			check(t, err)
 			shown := []int64{int64(len(page.Rows)), page.Rev - 1, count, max(found[0].Rev, found[1].Rev, 1) - 1, followed.Load(), watched.Load()}
 			if slices.Min(shown) != int64(syncs) || slices.Max(shown) != int64(syncs) || answered.Load() != answers {
-				t.Errorf("after %d syncs, readers see %v writes, and %d writers have an answer", syncs, shown, answered.Load())
+				t.Errorf("after %d syncs, readers see %v writes, and %d writers have the right answer", syncs, shown, answered.Load())
 				return
 			}
 		}
