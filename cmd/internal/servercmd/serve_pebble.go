@@ -1,0 +1,83 @@
+package servercmd
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/url"
+	"os"
+
+	"nova/cmd/internal/defaults"
+	"nova/internal/datadir"
+	"nova/internal/pebblemeta"
+	"nova/internal/pebblemeta/etcdsocket"
+	"nova/internal/shipped"
+	"nova/prod/daemon"
+)
+
+// pebbleShare is the part of --memory-mib for Pebble's cache and memtables: one in so many.
+const pebbleShare = 10
+
+// startPebble opens the directory's metastore, or makes it, and serves it to other commands.
+func (d *directory) startPebble(socket url.URL, log *slog.Logger, undo *cleanup) error {
+	s := d.server
+	if err := d.chooseQuota(); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(datadir.EtcdDir(s.dir), 0o700); err != nil {
+		return err
+	}
+	db, err := pebblemeta.Open(pebblemeta.Config{
+		Dir: datadir.PebbleDir(s.dir), Create: d.engine == datadir.NoEngine,
+		MemoryBytes: s.memory.mib << 20 / pebbleShare, History: s.history, Quota: d.Quota(), Now: daemon.WallClock(), Log: log,
+		Exit: func(cause error) { // An orderly stop would wait for the metastore.
+			log.Error("the server ends", "err", explainPebble(s.dir, cause))
+			os.Exit(1)
+		},
+	})
+	if err != nil {
+		return explainPebble(s.dir, err)
+	}
+	undo.add(func() {
+		if err := db.Close(); err != nil { // Every write was synced before.
+			log.Warn("the metastore was not closed cleanly", "err", err)
+		}
+	})
+	if d.engine == datadir.NoEngine {
+		if err := datadir.MarkPebble(s.dir); err != nil {
+			return datadir.PebbleFailed(s.dir, err)
+		}
+	}
+	if err := os.Remove(socket.Path); err != nil && !errors.Is(err, fs.ErrNotExist) { // A killed server leaves it.
+		return err
+	}
+	listener, err := net.Listen("unix", socket.Path)
+	if err != nil {
+		return fmt.Errorf("open the socket for the operators' commands: %w", err)
+	}
+	undo.add(etcdsocket.Serve(listener, db, defaults.Prefix).Close)
+	d.pebble, d.Etcd, d.Prefix = db, []string{socket.String()}, defaults.Prefix // The console uses the socket.
+	return nil
+}
+
+// chooseQuota gives --etcd-quota-mib its default.
+func (d *directory) chooseQuota() error {
+	if d.server.shared.Changed("etcd-quota-mib") {
+		return nil
+	}
+	disk, err := datadir.DiskBytes(d.server.dir)
+	d.QuotaMiB = shipped.PebbleQuota(disk) >> 20
+	return err
+}
+
+func explainPebble(dir string, cause error) error {
+	switch {
+	case errors.Is(cause, pebblemeta.ErrDamaged):
+		return datadir.PebbleDamaged(dir, cause)
+	case errors.Is(cause, pebblemeta.ErrLaterRelease):
+		return fmt.Errorf("%s cannot be opened, because %w: run that release, or follow its manual to go back", datadir.PebbleDir(dir), cause)
+	}
+	return datadir.PebbleFailed(dir, cause)
+}

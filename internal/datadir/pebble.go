@@ -1,0 +1,96 @@
+package datadir
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+)
+
+// Engine is what keeps the metastore of a directory.
+type Engine int
+
+const (
+	NoEngine   Engine = iota // the directory is new, or its first start has not got as far as MarkPebble
+	WithEtcd                 // an earlier release has made the metastore
+	WithPebble               // its files are in PebbleDir
+)
+
+// notice stands where etcd has its database. A release that knows only etcd takes it for a damaged database. So it
+// starts no empty metastore beside this one, and advises a restore, which is the way back to that release.
+const notice = "This is not a database of etcd. Nova keeps the metastore of this directory in ../../pebble.\n"
+
+// PebbleDir is the folder of Pebble's files. It is in etcd's folder, so that whoever moves that away moves both.
+func PebbleDir(dir string) string { return filepath.Join(EtcdDir(dir), "pebble") }
+
+// EtcdFile is etcd's database, or the notice that replaces it.
+func EtcdFile(dir string) string { return filepath.Join(EtcdDir(dir), "member", "snap", "db") }
+
+// EngineOf goes by the files. It takes a directory for new only if neither engine has ever served from it.
+func EngineOf(dir string) (Engine, error) {
+	_, noLog := os.Stat(filepath.Join(EtcdDir(dir), "member", "wal"))
+	_, noPebble := os.Stat(PebbleDir(dir))
+	file, noFile := os.Stat(EtcdFile(dir))
+	for _, err := range []error{noLog, noPebble, noFile} {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return NoEngine, unreadable(dir, EtcdDir(dir), err)
+		}
+	}
+	switch {
+	case noLog == nil:
+		return WithEtcd, nil
+	case noFile != nil || file.Size() == 0:
+		return NoEngine, nil
+	case noPebble == nil || file.Size() == int64(len(notice)): // etcd's database is many times as large.
+		return WithPebble, nil
+	}
+	return WithEtcd, nil
+}
+
+// MarkPebble records durably that a directory is WithPebble. Its store must be on the disk already.
+func MarkPebble(dir string) error {
+	path := EtcdFile(dir)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	if err := cmp.Or(os.WriteFile(path+".new", []byte(notice), 0o600), syncFile(path+".new")); err != nil {
+		return err
+	}
+	err := os.Rename(path+".new", path)
+	for folder := path; err == nil && folder != dir; {
+		folder = filepath.Dir(folder)
+		err = syncFile(folder)
+	}
+	return err
+}
+
+// PebbleDamaged adds the remedy to damage in Pebble's files.
+func PebbleDamaged(dir string, cause error) error {
+	return fmt.Errorf("%s is damaged (%w): %s", PebbleDir(dir), cause, aboutRestore(dir))
+}
+
+// PebbleFailed adds the remedy to an error after which Pebble cannot go on. Pebble reports some causes only as text.
+func PebbleFailed(dir string, cause error) error {
+	is := func(fault error) bool { return strings.Contains(cause.Error(), fault.Error()) }
+	remedy := "check the disk, and start again. If the error stays, " + aboutRestore(dir)
+	switch {
+	case is(syscall.ENOSPC), is(syscall.EDQUOT):
+		remedy = "make room on that disk, and start again. No acknowledged record is lost"
+	case is(syscall.EACCES), is(syscall.EPERM), is(syscall.EROFS):
+		remedy = "let the server's user write to that folder and its files, and start again"
+	case is(syscall.EMFILE), is(syscall.ENFILE):
+		remedy = "raise the limit on open files, and start again"
+	}
+	return fmt.Errorf("the metastore cannot use %s (%w): %s", PebbleDir(dir), cause, remedy)
+}
+
+// DiskBytes returns the size of the disk of a directory.
+func DiskBytes(dir string) (int64, error) {
+	var disk syscall.Statfs_t
+	err := syscall.Statfs(dir, &disk)
+	return int64(disk.Blocks * uint64(disk.Bsize)), err
+}
