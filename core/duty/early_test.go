@@ -16,7 +16,7 @@ import (
 )
 
 // One auditor surveys chains that grow, at production's sizes. A chain must get a round if a trigger of README.md
-// applies to it, and only then. The judge takes its numbers from that page, and none from package plan.
+// applies to it, and only then. The judge states its numbers itself, and takes none from package plan.
 func TestRoundsBeginWhenTheyAreDue(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := &surveyed{lab: newLab(t), rt: rt, cache: drawOne[int64](rt, "cache", 1<<40, 1<<40, 64<<20, 16<<10)}

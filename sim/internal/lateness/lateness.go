@@ -1,4 +1,4 @@
-// Package lateness judges whether auditors work as soon, and as concurrently, as core/duty/README.md says.
+// Package lateness judges whether auditors work as soon, and as concurrently, as the rules below say.
 // Late work loses nothing and still drains, so no other judge notices it. A finding violates invariant 8.
 //
 // The simulator may delay any request, so no deadline in milliseconds would be sound. The rules bound what
@@ -15,7 +15,7 @@
 //
 // A pass is judged unless it meets a fault itself, or the registered auditors or the pauses change. So all
 // passes are judged once faults have ended, and many before. What is due follows from the metastore's rows and
-// the figures of that page: this package imports neither the duties nor package plan.
+// figures that this package states itself: it imports neither the duties nor package plan.
 package lateness
 
 import (
