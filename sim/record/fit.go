@@ -29,7 +29,7 @@ func (f *Fit) String() string {
 	if f.Exact() {
 		return fmt.Sprintf("all %d choices match", f.Lines)
 	}
-	s := fmt.Sprintf("of %d choices %d no longer match and %d match later than recorded; %d effects are not in the record", f.Lines, len(f.Missing), f.Late, f.New)
+	s := fmt.Sprintf("of %d choices %d no longer match and %d match later than recorded; %d effects are not in the replay file", f.Lines, len(f.Missing), f.Late, f.New)
 	for i, m := range f.Missing {
 		if i == mostShown {
 			s += fmt.Sprintf("\n  … and %d more that no longer match", len(f.Missing)-i)
@@ -38,7 +38,7 @@ func (f *Fit) String() string {
 		s += "\n  no longer matches: " + m
 	}
 	for _, n := range f.News {
-		s += "\n  not in the record: " + n
+		s += "\n  not in the replay file: " + n
 	}
 	return s
 }

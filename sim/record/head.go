@@ -95,7 +95,7 @@ func (r *Record) head(key, val string) (err error) {
 		c.Role, c.Class = strings.TrimPrefix(c.Role, "-"), core.Class(class)
 		r.Actors = append(r.Actors, c)
 	default:
-		err = fmt.Errorf("%s is no fact of a record", clipped(key))
+		err = fmt.Errorf("%s is no fact of a replay file", clipped(key))
 	}
 	return err
 }

@@ -46,7 +46,7 @@ func Watched(rec *Record, scene func(*sim.Sim), log io.Writer, watch func(*sim.E
 		c.Options = rec.options()
 		if x := same(&Report{Report: sim.Guarded(c)}); x.Identical {
 			if byIdentity != nil {
-				_, _ = io.WriteString(log, "The events above differ from the record's. Its tape repeats them exactly:\n") // A log's errors are ignored.
+				_, _ = io.WriteString(log, "The events above differ from those in the replay file. The file's tape repeats them exactly:\n") // A log's errors are ignored.
 			}
 			if log != nil || watch != nil {
 				sim.Guarded(heard(c))

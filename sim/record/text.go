@@ -18,7 +18,7 @@ import (
 )
 
 // ErrText is wrapped by every error about a record's text.
-var ErrText = errors.New("not a record")
+var ErrText = errors.New("not a replay file")
 
 // Encode writes a record as text: a head of one fact a line, the choices one a
 // line in the order in which they were made, and the raw tape, if there is one.

@@ -73,7 +73,7 @@ func TestTheReadmeCatchesABug(t *testing.T) {
 	for _, example := range strings.Split(string(block[1]), "\n$ bin/nova ")[1:] {
 		line, shown, _ := strings.Cut(example, "\n")
 		code, out, errs := nova(t, "", strings.Fields(line)...)
-		if code != 0 || !patternOf(shown).MatchString(out) || strings.Contains(out, "not in the record:") {
+		if code != 0 || !patternOf(shown).MatchString(out) || strings.Contains(out, "not in the replay file:") {
 			t.Fatalf("nova %s exits with %d, and must print what README shows:\n%s%s", line, code, out, errs)
 		}
 		if _, advised, ok := strings.Cut(out, "without the bug: "); ok && !strings.Contains(string(block[1]), "$ bin/"+advised) {
