@@ -95,7 +95,7 @@ func TestTheDemoKeepsItsJournalInARelativeDirectory(t *testing.T) {
 	c.Dir = t.TempDir()
 	noError(t, os.MkdirAll(filepath.Join(c.Dir, ".nova/demo/s3/.nova/demo/journal"), 0o700)) // Release 0.11 has left this.
 	p := novabin.Start(t, c)
-	p.Await("reading back")
+	p.Await("Reading every record back")
 	_ = p.End(os.Interrupt) // It reports the interruption.
 	succeed(t, "", "sim", "replay", filepath.Join(c.Dir, ".nova/demo/journal"))
 }

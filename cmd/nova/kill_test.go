@@ -28,9 +28,9 @@ var instants = []struct {
 	phase  string
 	within time.Duration
 }{
-	{"taking in", 500 * time.Millisecond}, // slots land, and the absorb runs
-	{"auditing", 6 * time.Second},         // every duty is at work
-	{"starting", 5 * time.Second},         // anywhere, the recovery of the stores included
+	{"Appending", 500 * time.Millisecond}, // slots land, and the absorb runs
+	{"Two auditors", 6 * time.Second},     // every duty is at work
+	{"Starting", 5 * time.Second},         // anywhere, the recovery of the stores included
 }
 
 // The demo, as a process of its own, is killed with SIGKILL at random instants,

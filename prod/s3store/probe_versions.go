@@ -14,7 +14,7 @@ import (
 	"nova/core"
 )
 
-// Nova never names a version. In a versioned bucket its deletes leave delete markers, and only the
+// A cluster never names a version. In a versioned bucket its deletes leave delete markers, and only the
 // bucket's lifecycle rules free storage.
 
 // readVersioning sets p.versioning, and reports whether the bucket shows it.

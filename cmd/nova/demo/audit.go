@@ -21,7 +21,7 @@ const auditCache = 64 << 20
 
 // audit lets two auditors work until nothing is due any more.
 func (d *demo) audit(ctx context.Context) error {
-	d.progress.enter("auditing")
+	d.progress.enter("Two auditors now copy the records into settled objects, each of one stream. Meanwhile a reader keeps reading, and small streams are created, trimmed, expired and deleted.")
 	var auditors []*daemon.Auditor
 	start := func(id string) error {
 		a, err := d.cluster.StartAuditor(daemon.AuditorConfig{ID: id, Cache: auditCache, Tally: d.tally})
@@ -49,7 +49,7 @@ func (d *demo) audit(ctx context.Context) error {
 	var lives errgroup.Group
 	lives.Go(func() error { return d.runSmallStreams(ctx) })
 	// As soon as there is work to interrupt, one auditor is killed, and another started.
-	for begun := time.Now(); time.Since(begun) < 5*time.Second && d.tally.Of(core.NoteAnnounced) < 2; {
+	for begun := time.Now(); time.Since(begun) < 5*time.Second+duration(d.link.slack()) && d.tally.Of(core.NoteAnnounced) < 2; {
 		if err := wait.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return errors.Join(err, lives.Wait())
 		}
@@ -59,7 +59,7 @@ func (d *demo) audit(ctx context.Context) error {
 	if err := start("auditor-c"); err != nil {
 		return errors.Join(err, lives.Wait())
 	}
-	d.progress.say("auditor-b was killed at work; auditor-c takes over")
+	d.progress.say("The demo has killed one auditor at work, and started another.")
 	if err := lives.Wait(); err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (d *demo) audit(ctx context.Context) error {
 			return err
 		}
 	}
-	d.progress.enter("waiting for what is due")
+	d.progress.enter("Waiting for the auditors to delete the dead objects. They keep each for at least %v, in case a reader still needs it.", duration(d.cfg.Dials.ReadGrace).Round(time.Second))
 	if err := d.waitDrained(ctx, auditors); err != nil {
 		return err
 	}
@@ -112,7 +112,10 @@ func (d *demo) keepReading(ctx context.Context) error {
 // waitDrained waits until no marker is left, as long as there is progress.
 func (d *demo) waitDrained(ctx context.Context, auditors []*daemon.Auditor) error {
 	var seen string
-	moved := time.Now()
+	moved, patience := time.Now(), d.cfg.Drain
+	if patience <= 0 {
+		patience = max(30*time.Second, 4*duration(d.cfg.Dials.ReadGrace))
+	}
 	for {
 		for _, a := range auditors {
 			select {
@@ -133,12 +136,12 @@ func (d *demo) waitDrained(ctx context.Context, auditors []*daemon.Auditor) erro
 		if left == "" {
 			return nil
 		}
-		d.progress.detail(left)
+		d.progress.detail("markers: " + left)
 		if now := left + d.state(); now != seen {
 			seen, moved = now, time.Now()
 		}
-		if time.Since(moved) > d.cfg.Drain {
-			d.addFailure("no progress for %v, and markers remain: %s", d.cfg.Drain, left)
+		if time.Since(moved) > patience {
+			d.addFailure("no progress for %v, and markers remain: %s", patience, left)
 			return nil
 		}
 		if err := wait.Sleep(ctx, 100*time.Millisecond); err != nil {

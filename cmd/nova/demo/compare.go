@@ -84,14 +84,15 @@ func isUnanswered(err error) bool {
 
 // waitAbsorbed waits until all acknowledged records of a stream can be read.
 func (d *demo) waitAbsorbed(ctx context.Context, in *input) error {
-	deadline := time.Now().Add(absorbWithin)
+	patience := absorbWithin + duration(d.link.slack())
+	deadline := time.Now().Add(patience)
 	for {
 		at, err := d.session.Info(ctx, in.id)
 		if err == nil && at.End >= in.report.Records {
 			return nil
 		}
 		if err == nil && time.Now().After(deadline) {
-			err = fmt.Errorf("%d of %d records can be read %v after the last was acknowledged", at.End, in.report.Records, absorbWithin)
+			err = fmt.Errorf("%d of %d records can be read %v after the last was acknowledged", at.End, in.report.Records, patience)
 		}
 		if err != nil && (!isUnanswered(err) || time.Now().After(deadline)) {
 			return err

@@ -7,4 +7,7 @@
 // It can be killed at any instant and started again on the same directory: how
 // many records of a file are in is the stream's own end, so that none is
 // appended twice and none is left out.
+//
+// A bucket of the user's may replace the embedded S3. Each such run makes a new
+// cluster in a new folder, and removes that folder when it ends.
 package demo

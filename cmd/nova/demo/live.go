@@ -19,7 +19,7 @@ import (
 // auditors work, so that every duty has something to do.
 const smallBucket = "demo-lives"
 
-// waitAtMost bounds each wait for the auditors.
+// waitAtMost bounds each wait for the auditors, beyond the read graces that they may have to let pass.
 const waitAtMost = 90 * time.Second
 
 // runSmallStreams runs small streams through their lives: the star of one is killed, the
@@ -92,7 +92,7 @@ func (d *demo) surviveStar(ctx context.Context) error {
 		return err
 	}
 	d.stars[core.Standard].kill()
-	d.progress.say("star %s was killed right after its last acknowledgement", d.stars[core.Standard].id)
+	d.progress.say("The demo has killed one star right after it acknowledged an append. Its successor must find those records.")
 	more := d.smallInput(in.name, in.class, text("acknowledged by a star that dies", 300)+text("and by the next", 100))
 	if err := d.take(ctx, more); err != nil {
 		return err
@@ -159,7 +159,7 @@ func (d *demo) ageRecords(ctx context.Context) error {
 		return err
 	}
 	// The age is long enough for the young lines to be settled into the same object first.
-	maxAge := 2*d.cfg.Dials.AgeCap[core.Standard] + 4000
+	maxAge := 2*d.cfg.Dials.AgeCap[core.Standard] + 4000 + 2*d.link.slack()
 	if err := d.session.SetPolicy(ctx, in.id, maxAge, format.Timestamps{}); err != nil {
 		return err
 	}
@@ -229,7 +229,8 @@ func (d *demo) untilAnswered(ctx context.Context, request func() error) error {
 
 // waitFor waits until holds says that something is so. It asks again if holds got no definite answer.
 func (d *demo) waitFor(ctx context.Context, what string, holds func() (bool, error)) error {
-	deadline := time.Now().Add(waitAtMost)
+	patience := waitAtMost + 2*duration(d.cfg.Dials.ReadGrace)
+	deadline := time.Now().Add(patience)
 	for {
 		ok, err := holds()
 		late := time.Now().After(deadline)
@@ -238,7 +239,7 @@ func (d *demo) waitFor(ctx context.Context, what string, holds func() (bool, err
 			return err
 		case late:
 			all, _ := d.cluster.Markers(ctx)
-			return fmt.Errorf("waited %v for %s; remaining markers: %s", waitAtMost, what, listMarkers(all))
+			return fmt.Errorf("waited %v for %s; remaining markers: %s", patience, what, listMarkers(all))
 		}
 		if err := wait.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err

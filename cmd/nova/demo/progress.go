@@ -9,16 +9,21 @@ import (
 	"time"
 
 	"github.com/mattn/go-isatty"
+
+	"nova/internal/human"
 )
 
 // How often progress is shown: on a terminal, where one line is overwritten, and elsewhere, where
 // each time is a new line.
 const (
 	showOver = 150 * time.Millisecond
-	showLine = 2 * time.Second
+	showLine = 30 * time.Second
 )
 
-// progress shows what the demo is at while it runs.
+// statusWidth keeps the overwritten line from wrapping, after which it could not be overwritten. It is ASCII.
+const statusWidth = 79
+
+// progress announces each phase of the demo, and shows the counts below it.
 type progress struct {
 	w          io.Writer
 	overwrites bool // w is a terminal: one line is written over
@@ -26,8 +31,7 @@ type progress struct {
 	state      func() string // what to show
 
 	mu         sync.Mutex
-	phase      string
-	detailText string // beside the phase: what it is waiting for
+	detailText string // beside the counts: what it is waiting for
 	width      int    // of the line that stands
 	lastLine   string
 
@@ -36,7 +40,7 @@ type progress struct {
 }
 
 // newProgress shows progress on w until close. The function is called often, and says what to
-// show beside the phase.
+// show below the phase.
 func newProgress(w io.Writer, now func() string) *progress {
 	p := &progress{w: w, began: time.Now(), state: now, stop: make(chan struct{})}
 	if f, ok := w.(*os.File); ok {
@@ -61,15 +65,13 @@ func newProgress(w io.Writer, now func() string) *progress {
 	return p
 }
 
-// enter begins a phase.
+// enter announces a phase in a sentence.
 func (p *progress) enter(format string, args ...any) {
-	p.mu.Lock()
-	p.phase, p.detailText = fmt.Sprintf(format, args...), ""
-	p.mu.Unlock()
-	p.show()
+	p.detail("")
+	p.say(format, args...)
 }
 
-// detail changes what is shown beside the phase.
+// detail changes what is shown beside the counts.
 func (p *progress) detail(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,19 +83,19 @@ func (p *progress) say(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.clear()
-	fmt.Fprintf(p.w, format+"\n", args...)
+	at := fmt.Sprintf("%.1fs", time.Since(p.began).Seconds())
+	for line := range strings.SplitSeq(fmt.Sprintf(format, args...), "\n") {
+		fmt.Fprintf(p.w, "%7s %s\n", at, human.EscapeLine(line)) // It may quote a store's answer.
+		at = ""
+	}
 }
 
 func (p *progress) show() {
-	state := p.state()
+	line := "  " + p.state()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	line := p.phase
 	if p.detailText != "" {
-		line += " (" + p.detailText + ")"
-	}
-	if state != "" {
-		line += ": " + state
+		line += "; " + p.detailText
 	}
 	if !p.overwrites {
 		if line != p.lastLine {
@@ -103,7 +105,8 @@ func (p *progress) show() {
 		return
 	}
 	line = fmt.Sprintf("%6.1fs %s", time.Since(p.began).Seconds(), line)
-	n := len([]rune(line))
+	line = line[:min(len(line), statusWidth)]
+	n := len(line)
 	fmt.Fprint(p.w, "\r"+line+strings.Repeat(" ", max(0, p.width-n)))
 	p.width = n
 }

@@ -1,12 +1,14 @@
 package demo
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"strconv"
 	"text/tabwriter"
 
+	"nova/internal/human"
 	"nova/prod/daemon"
 )
 
@@ -26,6 +28,8 @@ type Report struct {
 	Verify   daemon.Verdict              `json:"verify"`
 	OK       bool                        `json:"ok"`
 	Failures []string                    `json:"failures,omitempty"`
+	// Untried says in a sentence what a run on the user's bucket has not shown.
+	Untried string `json:"-"`
 }
 
 // Amount is records and their bytes.
@@ -75,27 +79,21 @@ func (r *Report) JSON(w io.Writer) error {
 // Table writes the report for people.
 func (r *Report) Table(w io.Writer) error {
 	t := &table{w: tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)}
-	t.row("INPUT", "CLASS", "RECORDS", "BYTES", "BEFORE THIS RUN", "READ BACK", "AFTER THE AUDITORS", "SHA-256")
+	t.gap()
+	t.row("STREAM", "CLASS", "RECORDS", "BYTES", "FROM EARLIER RUNS", "FIRST READ", "LAST READ", "SHA-256")
 	for _, in := range r.Inputs {
 		t.row(in.Stream, in.Class, count(in.Records), size(in.Bytes), count(in.Already), mark(in.Before), mark(in.After), short(in.SHA256))
 	}
 	t.gap()
-	t.row("IN", countOf(r.In.Records, "record"), size(r.In.Bytes), countOf(r.Work.SlotsWritten, "slot"))
-	t.row("SETTLED", countOf(r.Work.SettledOutputs, "object"), size(r.Work.SettledBytes), countOf(r.Work.ChainsSettled, "chain"))
-	t.row("RECLAIMED", countOf(r.Work.SlotsTrimmed, "slot")+" trimmed", countOf(r.Work.ObjectsReaped, "object")+" reaped", size(r.Work.GCMoved)+" moved by GC")
-	t.row("ORPHANS", count(r.Work.OrphansJudged)+" judged", count(r.Work.OrphansDeleted)+" deleted", countOf(r.Work.UploadsAborted, "upload")+" aborted")
-	t.row("STREAMS", count(r.Work.StreamsGone)+" torn down", count(r.Work.Retained)+" trimmed by age", count(r.Reads)+" read meanwhile")
-	if r.Work.CacheDeletes > 0 {
-		t.row("CACHE", countOf(r.Work.CacheDeletes, "delete")+" through it")
+	for _, sentence := range r.sentences() {
+		t.row(sentence)
 	}
 	t.gap()
-	t.row("DUTY", "RUNS", "RETRIED", "PARKED", "PENDING")
+	t.row("DUTY", "JOBS", "RETRIED", "FAILED FOR GOOD", "STILL TO DO")
 	for _, q := range daemon.QueueNames() {
 		d := r.Duties[q]
-		t.row(q, count(d.Runs), count(d.Backoffs), count(d.Parked), count(r.Standing.Markers[q]))
+		t.row(cmp.Or(dutyNames[q], q), count(d.Runs), count(d.Backoffs), count(d.Parked), count(r.Standing.Markers[q]))
 	}
-	t.gap()
-	t.row("REMAINING", countOf(r.Standing.Rows, "row"), countOf(r.Standing.Objects, "object"), size(r.Standing.Bytes), countOf(r.Standing.Uploads, "upload"), count(r.Standing.Parked)+" parked")
 	if err := t.flush(); err != nil {
 		return err
 	}
@@ -103,7 +101,7 @@ func (r *Report) Table(w io.Writer) error {
 		return err
 	}
 	for _, f := range r.Failures {
-		if _, err := fmt.Fprintln(w, "FAILED:", f); err != nil {
+		if _, err := fmt.Fprintln(w, "FAILED:", human.EscapeLine(f)); err != nil {
 			return err
 		}
 	}
@@ -111,8 +109,39 @@ func (r *Report) Table(w io.Writer) error {
 	if !r.OK {
 		verdict = "The demo failed; its directory is kept."
 	}
-	_, err := fmt.Fprintf(w, "%s %.1f s\n", verdict, r.Seconds)
+	if r.Untried != "" {
+		verdict = r.Untried + "\n" + verdict
+	}
+	_, err := fmt.Fprintf(w, "%s The run took %.1f s.\n", verdict, r.Seconds)
 	return err
+}
+
+// dutyNames has the duties whose queues have other names.
+var dutyNames = map[string]string{
+	"settle": "settlement", "denorm": "settle rewrite", "trimcheck": "trim-check", "reap": "reap-check", "gc": "GC rewrite",
+}
+
+// sentences says what the run has done.
+func (r *Report) sentences() []string {
+	w, left := r.Work, r.Standing
+	all := []string{
+		fmt.Sprintf("This run appended %s (%s) of the inputs. The stars wrote them, and the small streams, into %s.",
+			countOf(r.In.Records, "record"), size(r.In.Bytes), countOf(w.SlotsWritten, "slot")),
+		fmt.Sprintf("The auditors closed %s of slots, and copied %s into %s.",
+			countOf(w.ChainsSettled, "chain"), size(w.SettledBytes), countOf(w.SettledOutputs, "settled object")),
+		"  The two sizes differ because the second includes the small streams, each record's header, and any slots of an earlier run.",
+		fmt.Sprintf("They cleaned up %s, and retention trimmed %s. GC moved %s of live records out of mostly dead objects.",
+			countOf(w.StreamsGone, "deleted stream"), countOf(w.Retained, "time"), size(w.GCMoved)),
+		fmt.Sprintf("They deleted %s and %s that had become dead.", countOf(w.SlotsTrimmed, "slot"), countOf(w.ObjectsReaped, "settled object")),
+		fmt.Sprintf("They checked %s that might have left an orphan, an object without a ref. They deleted %s, and aborted %s.",
+			countOf(w.OrphansJudged, "write"), countOf(w.OrphansDeleted, "orphan"), countOf(w.UploadsAborted, "unfinished upload")),
+		fmt.Sprintf("While they worked, a reader read a whole stream back %s.", countOf(r.Reads, "time")),
+	}
+	if w.CacheDeletes > 0 {
+		all = append(all, fmt.Sprintf("The object cache passed on %s.", countOf(w.CacheDeletes, "delete")))
+	}
+	return append(all, fmt.Sprintf("At the end the cluster had %s (%s), %s, and %s in its metastore.",
+		countOf(left.Objects, "object"), size(left.Bytes), countOf(left.Uploads, "unfinished upload"), countOf(left.Rows, "row")))
 }
 
 // table writes aligned rows; the first error sticks.

@@ -16,7 +16,6 @@ import (
 	"nova/cmd/internal/upgrade"
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/wait"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/etcdmeta"
@@ -32,12 +31,15 @@ type Config struct {
 	Log      *slog.Logger
 	Dials    core.Dials // daemon.Local
 	// Drain is how long the queues may go without any progress before the demo
-	// gives up; 0 is 30 s.
+	// gives up; 0 is 30 s, or four read graces if that is longer.
 	Drain time.Duration
 	// ObjectCache runs one instance of an object cache; deletes go through it.
 	ObjectCache bool
 	// Versioned turns versioning on in the buckets.
 	Versioned bool
+	// Bucket, unless nil, replaces the embedded S3. The demo then lengthens Dials to suit the store, and
+	// never continues an earlier run. ObjectCache and Versioned do not apply.
+	Bucket *Bucket
 }
 
 // Buckets are the S3 buckets of a local cluster, by class.
@@ -58,6 +60,10 @@ const (
 func OpenLocal(ctx context.Context, stack *embedded.Stack, dials core.Dials, log *slog.Logger, caches ...string) (*daemon.Cluster, error) {
 	c := LocalConfig(stack, dials, log)
 	c.Caches = caches
+	return open(ctx, c)
+}
+
+func open(ctx context.Context, c daemon.Config) (*daemon.Cluster, error) {
 	if _, err := daemon.Init(ctx, c, daemon.InitOptions{Name: upgrade.LocalName}); err != nil {
 		return nil, err
 	}
@@ -92,6 +98,7 @@ type demo struct {
 	cache    *objectCache // nil: there is none
 	inputs   []*input
 	report   *Report
+	link     link
 
 	total  int64
 	passes atomic.Int64 // reads of whole inputs while the auditors worked
@@ -101,100 +108,102 @@ type demo struct {
 
 // Run runs the demo. An error says that the demo did not come to its end. If it did, and found
 // something wrong, the report is not OK.
-func Run(ctx context.Context, cfg Config) (report *Report, err error) {
-	began, outer := time.Now(), ctx
-	if cfg.Drain <= 0 {
-		cfg.Drain = 30 * time.Second
-	}
+func Run(ctx context.Context, cfg Config) (*Report, error) {
+	began := time.Now()
 	ins, err := inputs(cfg.Inputs)
 	if err != nil {
 		return nil, err
 	}
-	remove := ""
-	if cfg.Data == "" {
+	isTemporary := cfg.Data == ""
+	if isTemporary {
 		if cfg.Data, err = os.MkdirTemp("", "nova-demo-"); err != nil {
 			return nil, fmt.Errorf("make a directory for the demo's data: %w", err)
 		}
-		remove = cfg.Data
 	}
+	cfg.Dials.TailFillFloor = 1 << 20 // The small streams each have one object, so that GC has something to move.
 	d := &demo{cfg: cfg, inputs: ins, tally: &daemon.Tally{}, report: &Report{Data: cfg.Data}}
 	for _, in := range ins {
 		d.total += in.size
 	}
 	d.progress = newProgress(cfg.Progress, d.state)
 	defer d.progress.close()
-	d.progress.enter("starting etcd and S3 in %s", cfg.Data)
-	stack, err := start(ctx, embedded.Config{Dir: cfg.Data, Buckets: AllBuckets(), NoFsync: true, Versioned: cfg.Versioned})
+	start := d.startEmbedded
+	if cfg.Bucket != nil {
+		start = d.startOnBucket
+	}
+	on, err := start(ctx)
+	if err == nil {
+		err = d.closeStores(on, d.runOn(ctx, on))
+	}
+	switch passed := err == nil && d.report.OK; {
+	case !isTemporary:
+	case passed || on == nil || ctx.Err() != nil:
+		err = errors.Join(err, os.RemoveAll(cfg.Data))
+	default:
+		d.progress.say("The data is kept in %s", cfg.Data)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("start the stores: %w", err)
-	}
-	defer func() {
-		err = errors.Join(err, stack.Close())
-		switch {
-		case remove == "":
-		case err == nil && report.OK || outer.Err() != nil:
-			err = errors.Join(err, os.RemoveAll(remove))
-		default:
-			d.progress.say("The data is kept in %s", remove)
-		}
-	}()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	go func() {
-		select {
-		case lost := <-stack.Lost():
-			cancel(lost)
-		case <-ctx.Done():
-		}
-	}()
-	var caches []string
-	if cfg.ObjectCache {
-		if d.cache, err = startCache(stack, cfg.Log); err != nil {
-			return nil, err
-		}
-		defer d.cache.close()
-		caches = []string{d.cache.at}
-	}
-	dials := cfg.Dials
-	dials.TailFillFloor = 1 << 20 // The small streams each have one object, so that GC has something to move.
-	if d.cluster, err = OpenLocal(ctx, stack, dials, cfg.Log, caches...); err != nil {
-		return nil, err
-	}
-	defer d.cluster.Close()
-	d.cluster.Journal, err = journal.Open(journal.Config{Dir: filepath.Join(stack.Dir, JournalDir), MaxBytes: JournalCap, Log: cfg.Log})
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, d.cluster.Journal.Close()) }()
-	if d.session, err = d.cluster.NewSession(d.tally); err != nil {
-		return nil, err
-	}
-	defer func() { _ = d.session.Close(context.WithoutCancel(ctx)) }()
-	for class := range d.stars {
-		d.stars[class] = &starKeeper{d: d, id: "demo-" + core.Class(class).String(), class: core.Class(class)}
-		defer d.stars[class].kill() // after an error: in good order they are closed
-	}
-	if err := d.runActs(ctx); err != nil {
-		if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
-			err = fmt.Errorf("%w: %w", err, cause)
-		}
 		return nil, err
 	}
 	d.report.Seconds = time.Since(began).Seconds()
 	return d.report, nil
 }
 
-// dyingWithin is how long a process that was just killed may hold its directory.
-const dyingWithin = 5 * time.Second
-
-// start starts the stack, and waits for an earlier run that is still dying.
-func start(ctx context.Context, c embedded.Config) (*embedded.Stack, error) {
-	for deadline := time.Now().Add(dyingWithin); ; {
-		s, err := embedded.Start(ctx, c)
-		if !errors.Is(err, embedded.ErrLocked) || time.Now().After(deadline) || wait.Sleep(ctx, 100*time.Millisecond) != nil {
-			return s, err
-		}
+// closeStores closes the stores after a run that has ended with the error ran. A folder that stays in the
+// user's bucket is named whatever else has happened, and makes a finished run fail.
+func (d *demo) closeStores(on *stores, ran error) error {
+	err := on.close()
+	if !errors.As(err, new(leftError)) {
+		return errors.Join(ran, err)
 	}
+	if ran == nil {
+		d.addFailure("%v", err)
+		d.report.OK = false
+	}
+	d.progress.say("FAILED: %v", err)
+	return ran
+}
+
+// runOn opens a cluster on the stores, runs the acts, and stops the cluster.
+func (d *demo) runOn(ctx context.Context, on *stores) (err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var late <-chan time.Time
+	if on.within > 0 {
+		late = time.After(on.within)
+	}
+	go func() {
+		select {
+		case lost := <-on.lost:
+			cancel(lost)
+		case <-late:
+			cancel(fmt.Errorf("the demo has not ended after %v: run it with --log-level warn to see which requests fail", on.within))
+		case <-ctx.Done():
+		}
+	}()
+	defer func() {
+		if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {
+			err = fmt.Errorf("%w: %w", err, cause)
+		}
+	}()
+	if d.cluster, err = open(ctx, on.cluster); err != nil {
+		return err
+	}
+	defer d.cluster.Close()
+	d.cluster.Journal, err = journal.Open(journal.Config{Dir: filepath.Join(on.dir, JournalDir), MaxBytes: JournalCap, Log: d.cfg.Log})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, d.cluster.Journal.Close()) }()
+	if d.session, err = d.cluster.NewSession(d.tally); err != nil {
+		return err
+	}
+	defer func() { _ = d.session.Close(context.WithoutCancel(ctx)) }()
+	for class := range d.stars {
+		d.stars[class] = &starKeeper{d: d, id: "demo-" + core.Class(class).String(), class: core.Class(class)}
+		defer d.stars[class].kill() // after an error: in good order they are closed
+	}
+	return d.runActs(ctx)
 }
 
 // runActs runs the acts of the demo, one after the other.
@@ -204,7 +213,7 @@ func (d *demo) runActs(ctx context.Context) error {
 		return err
 	}
 	// 2. Read everything back, and compare.
-	d.progress.enter("reading back")
+	d.progress.enter("Reading every record back, and comparing it with its line.")
 	if err := d.compareAll(ctx, func(r *InputReport, ok bool) { r.Before = ok }); err != nil {
 		return err
 	}
@@ -214,12 +223,12 @@ func (d *demo) runActs(ctx context.Context) error {
 		return err
 	}
 	// 4. Read everything back again, from the settled objects.
-	d.progress.enter("reading back what the auditors made")
+	d.progress.enter("Reading every record back again, now from the settled objects.")
 	if err := d.compareAll(ctx, func(r *InputReport, ok bool) { r.After = ok }); err != nil {
 		return err
 	}
 	// 5. The laws.
-	d.progress.enter("verifying")
+	d.progress.enter("Checking the invariants: every object has a watcher, and every ref has its bytes.")
 	var v daemon.Verdict
 	err := d.untilAnswered(ctx, func() (err error) {
 		v, err = d.cluster.Verify(ctx, daemon.VerifyOptions{})
@@ -279,6 +288,9 @@ func (d *demo) conclude(v daemon.Verdict) {
 		d.addFailure("%s failed for good", countOf(v.Standing.Parked, "marker"))
 	}
 	r.OK = len(r.Failures) == 0
+	if d.cfg.Bucket != nil {
+		r.Untried = d.untried()
+	}
 }
 
 // addFailure notes a reason why the run is not OK.
@@ -288,25 +300,25 @@ func (d *demo) addFailure(format string, args ...any) {
 	d.report.Failures = append(d.report.Failures, fmt.Sprintf(format, args...))
 }
 
-// state is what progress shows beside the phase.
+// state is what progress shows below the phase.
 func (d *demo) state() string {
 	t := d.tally
 	took := int64(0)
 	for _, in := range d.inputs {
 		took += in.seen.Load()
 	}
-	s := fmt.Sprintf("%s of %s in", size(min(took, d.total)), size(d.total))
+	s := fmt.Sprintf("%s of %s appended", size(min(took, d.total)), size(d.total))
 	if n := t.Of(core.NoteSettleBytes); n > 0 {
-		s += fmt.Sprintf(", %s settled", size(n))
+		s = size(n) + " settled"
 	}
 	if n := t.Of(core.NoteSlotsTrimmed); n > 0 {
-		s += ", " + countOf(n, "slot") + " trimmed"
+		s += ", " + countOf(n, "slot") + " deleted"
 	}
 	if n := t.Of(core.NoteReapDeleted); n > 0 {
-		s += ", " + countOf(n, "object") + " reaped"
+		s += ", " + countOf(n, "object") + " deleted"
 	}
 	if n := t.Of(core.NoteOrphanReclaimed); n > 0 {
-		s += ", " + countOf(n, "orphan") + " reclaimed"
+		s += ", " + countOf(n, "orphan") + " deleted"
 	}
 	return s
 }

@@ -38,7 +38,7 @@ func (k *starKeeper) get() (*daemon.Star, error) {
 	if k.star != nil {
 		select {
 		case <-k.star.Done():
-			k.d.progress.say("star %s has ended (%v): another takes over", k.id, k.star.Err())
+			k.d.progress.say("The star %s has ended (%v), so another takes over.", k.id, k.star.Err())
 			k.star.Kill()
 			k.star = nil
 		default:
@@ -90,7 +90,7 @@ func (d *demo) stream(ctx context.Context, in *input) (uint64, core.Class, error
 
 // takeIn appends every line of every input that is not in yet.
 func (d *demo) takeIn(ctx context.Context) error {
-	d.progress.enter("taking in")
+	d.progress.enter("Appending %s, with a stream for each and a record for each line. Two stars (servers) write the records into shared objects, called slots.", countOf(len(d.inputs), "input"))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(takeWidth)
 	for _, in := range d.inputs {
@@ -117,7 +117,7 @@ func (d *demo) take(ctx context.Context, in *input) (err error) {
 		if !errors.As(err, &broken) || ctx.Err() != nil {
 			return err
 		}
-		d.progress.say("%s: an append was not acknowledged (%v): going on from what is in", in.name, broken.err)
+		d.progress.say("An append to %s was not acknowledged (%v), so the demo continues from the stream's end.", in.name, broken.err)
 	}
 }
 
@@ -142,8 +142,11 @@ func (d *demo) append(ctx context.Context, in *input, first bool) error {
 		case <-star.Done(): // another takes over
 			return &appendError{err}
 		default:
-			return err
 		}
+		if d.cfg.Bucket != nil && isUnanswered(err) { // The store may be slow for a while, and the whole run is bounded.
+			return &appendError{err}
+		}
+		return err
 	}
 	if first {
 		in.report.Already = next

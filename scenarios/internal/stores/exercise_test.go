@@ -1,6 +1,8 @@
 package stores
 
 import (
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/poll"
 	"nova/prod/client"
+	"nova/prod/exec"
 	"nova/prod/s2"
 	"nova/prod/s3store"
 	"nova/scenarios/internal/fleet"
@@ -47,7 +50,7 @@ type rig struct {
 
 func exercise(t *testing.T, s server) {
 	nova := novabin.Current(t)
-	for name, test := range map[string]func(*rig){"check": (*rig).check, "serve": (*rig).serve, "copy": (*rig).copyAndRestore} {
+	for name, test := range map[string]func(*rig){"check": (*rig).check, "serve": (*rig).serve, "copy": (*rig).copyAndRestore, "demo": (*rig).demo} {
 		t.Run(name, func(t *testing.T) {
 			if name != "check" { // Its thousands of requests would starve servers that have short timeouts.
 				t.Parallel()
@@ -83,14 +86,22 @@ func (r *rig) start(dir string, flags ...string) *fleet.Process {
 	return p
 }
 
-// keys lists the keys below a prefix that contain a text.
-func (r *rig) keys(prefix, text string) (keys []string) {
+// store reaches the whole bucket.
+func (r *rig) store() *s3store.Store {
 	r.t.Helper()
 	endpoint, err := s3store.Connect(r.config)
 	must(r.t, err)
-	defer endpoint.Close()
+	r.t.Cleanup(endpoint.Close)
 	store, err := endpoint.Store(bucket, s3store.Bucket{Name: bucket})
 	must(r.t, err)
+	return store
+}
+
+// keys lists the keys below a prefix that contain a text.
+func (r *rig) keys(prefix, text string) (keys []string) {
+	r.t.Helper()
+	store := r.store()
+	defer store.Endpoint().Close()
 	listing, err := store.Do(r.t.Context(), core.List(bucket, prefix+"/", "", 10_000), nil)
 	must(r.t, err)
 	for _, item := range listing.Items {
@@ -113,6 +124,20 @@ func (r *rig) check() {
 	r.run(r.url("checked"), "bucket", "check", r.url("checked"))
 	if left := r.keys("checked", ""); len(left) > 0 {
 		r.t.Errorf("the check has left %q", left)
+	}
+}
+
+// demo runs the demo beside other keys, one of which looks like the folder of another run.
+func (r *rig) demo() {
+	others := []string{"shown/" + s3store.DemoFolder + "other/key", "shown/photo"}
+	for _, key := range others {
+		empty := &exec.Body{Open: func() io.ReadCloser { return http.NoBody }}
+		_, err := r.store().Do(r.t.Context(), core.Create(core.Obj{Store: bucket, Key: key}, nil, core.Ms(time.Now().Add(time.Minute).UnixMilli())), empty)
+		must(r.t, err)
+	}
+	r.run("Nothing leaked and nothing was lost", "demo", "--bucket", r.url("shown"))
+	if left := r.keys("shown", ""); !slices.Equal(left, others) {
+		r.t.Errorf("the demo has left %q, want %q", left, others)
 	}
 }
 
