@@ -8,7 +8,7 @@ const (
 	stillStarting    = "See the log of nova serve, which may still be starting"
 )
 
-// Space and history.
+// Space and history. A directory with Pebble gets only RaiseQuota and KeepHistory.
 var (
 	Defragment = Advice{
 		usual:     "run etcdctl defrag on one member at a time, and if that frees little, compact etcd more often",
@@ -20,7 +20,7 @@ var (
 	AllowStatus     = Advice{usual: "let this etcd user call Status", postgres: "check that it answers"}
 	KeepHistory     = Advice{
 		usual:     "raise etcd's --auto-compaction-retention above the time that a backup takes",
-		directory: "see in the server's log why backups stall, and raise its --etcd-quota-mib if etcd is nearly full",
+		directory: "see in the server's log why reads or backups stall, and raise its --etcd-history, or its --etcd-quota-mib if the metastore is nearly full",
 		postgres:  "raise --postgres-history above the time that a backup takes",
 	}
 	MakeRoom = Advice{

@@ -190,7 +190,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
 	cl.Spell, cl.embedsMetastore = c.Spell, c.SharedMemory > 0
 	cl.unprobed, cl.Where = c.Unprobed, c.Where
-	cl.pressure.ShareMemory(c.SharedMemory, c.RowsOnDisk, c.MostWaitingRows)
+	cl.pressure.Embedded = pressure.Embedded{MemoryBytes: c.SharedMemory, RowsOnDisk: c.RowsOnDisk, MostWaitingRows: c.MostWaitingRows}
 	if local := c.S3.Backend; local != nil {
 		cl.pressure.Disk = func() error { return cl.admitToDisk(local.Disk()) }
 	}

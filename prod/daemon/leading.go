@@ -17,7 +17,7 @@ import (
 // starTTL bounds a star's session: so long the streams of a frozen star have no leader.
 const starTTL = core.Ms(5000)
 
-// embeddedStarTTL replaces starTTL if etcd runs in the star's process. Nobody could take the streams of
+// embeddedStarTTL replaces starTTL if the metastore runs in the star's process. Nobody could take the streams of
 // such a star, so it must not lose them for being slow.
 const embeddedStarTTL = core.Ms(60_000)
 

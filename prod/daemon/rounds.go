@@ -40,7 +40,7 @@ func roundMetrics(m metric.Meter, t *Tally) error {
 		}
 		return nil
 	}
-	const name, what = "nova.auditor.rounds", "rounds of rewrites that began before the age cap, for the metastore's quota, its memory, the staging file, bulk slots, a restart or a deletion"
+	const name, what = "nova.auditor.rounds", "rounds of rewrites that began before the age cap, for the metastore's quota, its memory (also the rows that --take-over lets wait), the staging file, bulk slots, a restart or a deletion"
 	if _, err := m.Int64ObservableCounter(name, metric.WithDescription(what), metric.WithInt64Callback(observe)); err != nil {
 		return fmt.Errorf("make metric %s: %w", name, err)
 	}

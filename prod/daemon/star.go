@@ -376,7 +376,7 @@ func (s *Star) refuseRequests(ctx context.Context) {
 var errKilled = errors.New("the star was killed")
 
 // Kill drops the star as a crash would: nothing is absorbed, handed back or
-// released. Only a lease in an embedded etcd ends, as it would at the start after a crash.
+// released. Only a lease in an embedded metastore ends, as it would at the start after a crash.
 func (s *Star) Kill() {
 	s.cancel(errKilled)
 	<-s.done

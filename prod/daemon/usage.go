@@ -25,8 +25,9 @@ func (c *Cluster) ReportUsage() {
 			c.Log.Warn("this process does not report its usage", "err", err)
 			return
 		}
-		c.usage = &usage.Monitor{Meta: meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Space, Requests: c.s3.Requests, Stores: c.s3, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
+		c.usage = &usage.Monitor{Meta: meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Observed, Requests: c.s3.Requests, Stores: c.s3, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
 		c.usage.Reader, c.usage.BackupOvertaken = c, c.auditing.backupOvertaken.Load
+		c.usage.MostWaitingRows = c.pressure.Embedded.MostWaitingRows
 		if c.Memory != nil {
 			c.usage.Waits = c.Memory.meters
 		}

@@ -46,7 +46,7 @@ func (d Database) Rows(ctx context.Context, rev int64, from, end string, limit i
 		page, _, err = read(0, from, end, limit)
 	}
 	if errors.Is(err, rpctypes.ErrCompacted) {
-		err = remedy.KeepHistory.After("retry, or").Errorf("the rows took longer to read than etcd keeps its history: %w", err)
+		err = remedy.KeepHistory.After("retry, or").Errorf("the rows took longer to read than the metastore keeps its history: %w", err)
 	}
 	if err != nil {
 		return core.Reply{Outcome: outcome(err)}, fmt.Errorf("scan [%s, %s): %w", from, end, err)

@@ -26,6 +26,8 @@ type Member struct {
 	Bytes   int64    `json:"bytes"`  // of its database, as a file; 0 if the member does not tell
 	InUse   int64    `json:"in_use"` // of these
 	Quota   int64    `json:"quota"`  // with so many bytes it is full
+	// Engine is PebbleVersion if the member is no etcd. InUse then counts the rows before compression, and may exceed Bytes.
+	Engine string `json:"engine,omitempty"`
 }
 
 // PebbleVersion is the version that nova serve reports on its socket if its metastore is Pebble.
@@ -92,6 +94,9 @@ func (h *healthCheck) ask(ctx context.Context, id uint64, address string) {
 	h.members[r.Header.MemberId] = &Member{
 		Name: fmt.Sprintf("%x", r.Header.MemberId), Address: address, Answers: true, Leads: r.Leader == r.Header.MemberId,
 		Alarms: r.Errors, Bytes: r.DbSize, InUse: r.DbSizeInUse, Quota: r.DbSizeQuota,
+	}
+	if r.Version == PebbleVersion {
+		h.members[r.Header.MemberId].Engine = PebbleVersion
 	}
 }
 

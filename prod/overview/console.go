@@ -162,7 +162,7 @@ func (p *Console) serveStreams(w http.ResponseWriter, r *http.Request) {
 
 // ask looks at the cluster for one answer, in bounded time.
 func (p *Console) ask(ctx context.Context, look func(context.Context, *Overview) error) error {
-	first, cancel := context.WithTimeoutCause(ctx, openIn, fmt.Errorf("%s has not answered for %v: does it run?", p.config.metastoreName(), openIn))
+	first, cancel := context.WithTimeoutCause(ctx, openIn, fmt.Errorf("%s has not answered for %v: does it run?", p.config.silentName(), openIn))
 	o, err := Open(first, p.config)
 	cancel()
 	if err != nil {

@@ -29,7 +29,7 @@ type statusView struct {
 }
 
 func viewOf(s *Status, points []point) statusView {
-	v := statusView{Status: s, Backups: s.metastoreBackupLine(), Copy: s.copyLine(), Pauses: pausesOf(s.Pauses), Usage: s.Usage.lines(s.Metastore), Charts: []chart{
+	v := statusView{Status: s, Backups: s.metastoreBackupLine(), Copy: s.copyLine(), Pauses: pausesOf(s.Pauses), Usage: s.Usage.lines(s.metastoreName()), Charts: []chart{
 		chartOf("Garbage, waiting to be deleted", points, s.At, func(p *point) float64 { return p.garbage }, func(v float64) string { return Bytes(v).String() }),
 		chartOf("Oldest work that is due", points, s.At, func(p *point) float64 { return p.lag }, func(v float64) string { return Span(v).String() }),
 		chartOf(s.metastoreName()+" in use", points, s.At, func(p *point) float64 { return p.etcd }, func(v float64) string { return Bytes(v).String() }),

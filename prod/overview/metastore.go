@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
+	"nova/internal/remedy"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
 )
@@ -16,7 +18,7 @@ type Metastore interface {
 	History(ctx context.Context, known int64) (oldest, newest int64, err error)
 }
 
-const etcdName, postgresName = "etcd", "PostgreSQL"
+const etcdName, postgresName, pebbleName = "etcd", "PostgreSQL", "Pebble"
 
 func (c *Config) metastore(ctx context.Context) (Metastore, error) {
 	if c.Postgres != nil {
@@ -32,10 +34,39 @@ func (c *Config) metastoreName() string {
 	return etcdName
 }
 
-func (s *Status) metastoreName() string { return cmp.Or(s.Metastore, etcdName) }
+// silentName is what a metastore is called before it has answered. A directory may have etcd or Pebble.
+func (c *Config) silentName() string {
+	if c.Setup == remedy.Directory {
+		return "the metastore"
+	}
+	return c.metastoreName()
+}
 
-// memberLine describes a member of etcd, or the primary of PostgreSQL.
+// noMember explains why no member answers. A directory has only one, which is its server.
+func (c *Config) noMember(members []etcdmeta.Member, err error) error {
+	if c.Setup != remedy.Directory || len(members) == 0 {
+		return err
+	}
+	return remedy.FindEtcd.Errorf("the metastore does not answer (%s)", members[0].Problem)
+}
+
+func isPebble(members []etcdmeta.Member) bool {
+	return slices.ContainsFunc(members, func(m etcdmeta.Member) bool { return m.Engine == etcdmeta.PebbleVersion })
+}
+
+// metastoreName is the name for people. Status.Metastore calls Pebble etcd, for the programs that read it.
+func (s *Status) metastoreName() string {
+	if isPebble(s.Etcd) {
+		return pebbleName
+	}
+	return cmp.Or(s.silent, s.Metastore, etcdName)
+}
+
+// memberLine describes a member of etcd, the primary of PostgreSQL, or Pebble.
 func (s *Status) memberLine(m *etcdmeta.Member) string {
+	if m.Engine == etcdmeta.PebbleVersion {
+		return fmt.Sprintf("%s in use of %s, %s on disk", Bytes(m.InUse), Bytes(m.Quota), Bytes(m.Bytes))
+	}
 	if s.Metastore != postgresName || !m.Answers {
 		return memberLine(m)
 	}

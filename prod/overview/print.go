@@ -53,7 +53,7 @@ func (s *Status) Print(to io.Writer) error {
 			return err
 		}
 		b.WriteByte('\n')
-		for _, line := range append(s.Usage.lines(s.Metastore), s.userLines()...) {
+		for _, line := range append(s.Usage.lines(s.metastoreName()), s.userLines()...) {
 			fmt.Fprintf(&b, "%-14s%s\n", line.Name, line.Text)
 		}
 	}

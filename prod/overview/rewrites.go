@@ -18,6 +18,9 @@ type Rewrites struct {
 	Dollars     float64 `json:"dollars"`          // of those objects, estimated
 	WaitingRows int64   `json:"waiting_rows"`     // span rows
 	Advice      string  `json:"advice,omitempty"` // against the commonest cause of rounds
+	// MostWaitingRows is from how many of them a server with --take-over and Pebble begins a round for plan.CauseMemory.
+	// More may wait if other rows far outweigh them; see plan.RowBudget.
+	MostWaitingRows int64 `json:"most_waiting_rows,omitempty"`
 }
 
 const (
@@ -29,20 +32,38 @@ const (
 
 // explainRewrites needs the prices and the rows.
 func (u *Usage) explainRewrites(counted daemon.Rewrites, c *Config) {
-	r := Rewrites{Rewrites: counted, WaitingRows: u.rowsOf("spans")}
+	r := Rewrites{Rewrites: counted, WaitingRows: u.rowsOf("spans"), MostWaitingRows: u.mostWaiting}
 	if !u.unbilled {
 		r.Dollars = float64(r.Objects) * putsPerRewrite * u.PutPrice / 1000
 	}
-	advice := map[plan.Cause]string{ // Rounds for bulk slots save more than they cost.
-		plan.CauseQuota: remedy.RaiseQuota.For(c.Setup), plan.CauseMemory: "raise --memory-mib", plan.CauseStaging: "raise --staging-mib",
-		plan.CauseRestart: "restart less often", plan.CauseDeletion: "raise --erasure-delay",
-	}
 	for _, cause := range r.causes() {
 		if r.Rounds[cause] > fewRounds {
-			r.Advice = cmp.Or(r.Advice, advice[cause])
+			r.Advice = cmp.Or(r.Advice, u.adviceAgainst(cause, c))
 		}
 	}
 	u.Rewrites = r
+}
+
+// adviceAgainst says how an operator gets fewer rounds of a cause, or returns "".
+func (u *Usage) adviceAgainst(cause plan.Cause, c *Config) string {
+	switch cause {
+	case plan.CauseQuota:
+		return remedy.RaiseQuota.For(c.Setup)
+	case plan.CauseMemory:
+		if u.mostWaiting > 0 {
+			return "raise --memory-mib, which lets more rows wait and makes takeovers longer"
+		} else if !u.pebble { // Otherwise the rounds are those of an earlier server, which had --take-over.
+			return "raise --memory-mib"
+		}
+	case plan.CauseStaging:
+		return "raise --staging-mib"
+	case plan.CauseRestart:
+		return "restart less often"
+	case plan.CauseDeletion:
+		return "raise --erasure-delay"
+	case plan.CauseBulk: // These rounds save more than they cost.
+	}
+	return ""
 }
 
 // causes lists the causes of rounds, the commonest first.
@@ -61,6 +82,9 @@ func (r *Rewrites) line() string {
 		line += " (" + strings.Join(causes, ", ") + ")"
 	}
 	line += fmt.Sprintf(", %s for about $%.2f; %s", count(r.Objects, "object", "objects"), r.Dollars, count(r.WaitingRows, "row waits", "rows wait"))
+	if r.MostWaitingRows > 0 && r.Rounds[plan.CauseMemory] > 0 {
+		line += fmt.Sprintf(". A takeover loads every row, so with --take-over a round of the cause memory begins once %d or more wait", r.MostWaitingRows)
+	}
 	if r.Advice != "" {
 		line += ". For fewer rounds, " + r.Advice
 	}

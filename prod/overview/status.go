@@ -48,7 +48,7 @@ type Status struct {
 	Missing  int64             `json:"missing"` // slots that every store calls absent
 	Unread   []string          `json:"unread"`  // what could not be read in time
 
-	Metastore string `json:"metastore"` // etcd or PostgreSQL; the fields with etcd in their names describe it
+	Metastore string `json:"metastore"` // etcd, also for Pebble, or PostgreSQL; the fields with etcd in their names describe it
 
 	Servers []Server `json:"servers"`
 
@@ -68,7 +68,8 @@ type Status struct {
 
 	UnservedClasses []string `json:"unserved_classes"` // their streams are served by stars of another class
 
-	spell remedy.Speller
+	spell  remedy.Speller
+	silent string // what the metastore is called if no member answers
 }
 
 // Auditor is an auditor that lives, and the part of every queue that it works on.
@@ -109,7 +110,9 @@ func statusOf(ctx context.Context, c Config) Status {
 	}
 	members, err := meta.Health(ctx)
 	if err != nil {
-		return NoAnswerOf(members, c.Spell.Error(err, c.Setup))
+		s := NoAnswerOf(members, c.Spell.Error(c.noMember(members, err), c.Setup))
+		s.silent = c.silentName()
+		return s
 	}
 	o, err := Open(ctx, c)
 	if err != nil {

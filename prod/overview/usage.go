@@ -26,13 +26,13 @@ type Usage struct {
 	Partial bool       `json:"etcd_rows_partial"` // some rows could not be read in time
 
 	MostRows int64   `json:"etcd_most_rows,omitempty"` // that fit into the memory of a server with etcd inside
-	Heap     int64   `json:"heap_percent,omitempty"`   // of that server's limit
+	Heap     int64   `json:"heap_percent,omitempty"`   // of the limit of a server with the metastore inside
 	window   core.Ms // the cluster's undo window
 
 	Estimated       bool `json:"etcd_rows_estimated"` // the numbers of rows come from a sample of the streams
 	BackupOvertaken bool `json:"backup_overtaken"`    // compaction has ended an auditor's last backup
 
-	Revisions   int64   `json:"etcd_revisions"`      // that etcd keeps as history
+	Revisions   int64   `json:"etcd_revisions"`      // from the oldest that is kept to the newest
 	Compacted   bool    `json:"etcd_compacted"`      // at least once
 	Uncompacted core.Ms `json:"etcd_uncompacted_ms"` // for so long no process has seen a compaction
 
@@ -65,6 +65,8 @@ type Usage struct {
 	unbilled    bool               // the store charges for no request
 	observed    core.Ms            // the longest time that a process has measured
 	localDials  bool               // the cluster has the short timings of nova dev
+	pebble      bool               // keeps the rows
+	mostWaiting int64              // see Rewrites.MostWaitingRows
 }
 
 // Clients is what the clients of all stars have done in the last minute.
@@ -147,6 +149,7 @@ func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage,
 
 func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usage {
 	u := Usage{Rows: []RowUsage{}, Reports: len(reports), FullIn: -1, Requests: map[string]float64{}, averaged: map[string]float64{}}
+	u.pebble = isPebble(members)
 	rates, latency := usage.Clients(reports)
 	u.Clients = Clients{rates, latency.Percentile(99)}
 	var longest usage.Report
@@ -157,6 +160,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		u.BackupOvertaken = u.BackupOvertaken || r.BackupOvertaken
 		u.Disk = cmp.Or(r.Disk, u.Disk)
 		u.MostRows, u.Heap = max(u.MostRows, r.MostRows), max(u.Heap, r.Heap)
+		u.mostWaiting = max(u.mostWaiting, r.MostWaitingRows)
 		u.Waits.Add(r.Waits)
 		u.Tenants = append(u.Tenants, r.Tenants...)
 		u.Limits = tenant.Totals{Values: cmp.Or(u.Limits.Values, r.Limits.Values), Refused: u.Limits.Refused.Plus(r.Limits.Refused)}
@@ -209,19 +213,37 @@ func (u *Usage) problems(c *Config) (all []string) {
 	if u.Disk.ClockProblem != "" && !u.Disk.ClockBehind {
 		all = append(all, u.Disk.ClockProblem)
 	}
+	return slices.Concat(all, u.historyProblems(c), u.heapProblems(), u.memoryProblems(), u.Unreachable, u.Files, u.Waits.Problems())
+}
+
+// historyProblems reports old revisions that stay too long, or go too early. Pebble keeps one while it is being read.
+func (u *Usage) historyProblems(c *Config) (all []string) {
+	stays := fmt.Sprintf("%s has not been compacted for %s: %s", c.metastoreName(), Span(u.Uncompacted), remedy.StartCompaction.For(c.Setup))
+	goes := "compaction overtakes the backups"
+	if u.pebble {
+		stays = fmt.Sprintf("Pebble has kept one revision for %s, and its files keep the rows that were deleted since: "+
+			"let the backup or command that reads it finish, or restart the server", Span(u.Uncompacted))
+		goes = "the backups pause for so long that Pebble drops their revision"
+	}
 	if u.Uncompacted > warnUncompacted {
-		all = append(all, fmt.Sprintf("%s has not been compacted for %s: %s", c.metastoreName(), Span(u.Uncompacted), remedy.StartCompaction.For(c.Setup)))
+		all = append(all, stays)
 	}
 	if u.BackupOvertaken {
-		all = append(all, "compaction overtakes the backups, and garbage stays until one succeeds: "+remedy.KeepHistory.For(c.Setup))
+		all = append(all, goes+", and garbage stays until one succeeds: "+remedy.KeepHistory.For(c.Setup))
 	}
-	return slices.Concat(all, u.heapProblems(), u.memoryProblems(), u.Unreachable, u.Files, u.Waits.Problems())
+	return all
 }
 
 // filling names the consequence of etcd's use, its largest cause, and the remedy.
 func (u *Usage) filling(c *Config, consequence string) string {
-	cause, advice := "history", remedy.CompactMore.For(c.Setup)
-	if u.Partial {
+	name, cause, advice := c.metastoreName(), "history", remedy.CompactMore.For(c.Setup)
+	if u.pebble {
+		name = pebbleName
+	}
+	countsOnlyRows := name != etcdName
+	if u.Partial && countsOnlyRows {
+		cause, advice = "what could not be read", "check the auditors"
+	} else if u.Partial {
 		cause, advice = "what could not be read", "check auditors and compaction"
 	} else if len(u.Rows) > 0 && u.Rows[0].Bytes > u.otherBytes()/2 { // Part of the rest is free space in the rows' pages.
 		switch cause = u.Rows[0].Kind; cause {
@@ -230,13 +252,13 @@ func (u *Usage) filling(c *Config, consequence string) string {
 		default:
 			advice = remedy.MoreAuditors.For(c.Setup)
 		}
-	} else if c.Postgres != nil { // Its quota counts only live rows.
+	} else if countsOnlyRows {
 		cause, advice = "rows of several kinds", "delete streams"
 	} else if u.Uncompacted <= shortHistory {
 		cause, advice = "history or partly empty pages", remedy.Defragment.For(c.Setup)
 	}
 	return fmt.Sprintf("%s uses %d%% of its quota, mostly for %s, and %s: %s, or %s",
-		c.metastoreName(), 100*u.InUse/u.Quota, cause, consequence, advice, remedy.RaiseQuota.For(c.Setup))
+		name, 100*u.InUse/u.Quota, cause, consequence, advice, remedy.RaiseQuota.For(c.Setup))
 }
 
 // otherBytes is the part of etcd's use that the rows do not explain.
@@ -260,8 +282,11 @@ func (u *Usage) lines(metastore string) []usageLine {
 		holds = append(holds, fmt.Sprintf("%s %s (%s)", r.Kind, Bytes(r.Bytes), count(r.Rows, "row", "rows")))
 	}
 	name, holdsName, rest := etcdName, "etcd holds", "history and other "
-	if metastore == postgresName { // That name is too long for the first column.
+	switch metastore {
+	case postgresName: // That name is too long for the first column.
 		name, holdsName, rest = "table", "tables hold", "other "
+	case pebbleName:
+		name, holdsName, rest = pebbleName, "Pebble holds", "other "
 	}
 	if u.Partial {
 		rest = "not read "
@@ -293,11 +318,11 @@ func (u *Usage) lines(metastore string) []usageLine {
 			growth += fmt.Sprintf("; at this rate too full for appends (%d%%) in %s", core.RefuseAppends, Span(u.FullIn))
 		}
 	}
-	lines := []usageLine{
-		{holdsName, strings.Join(holds, ", ")},
-		{name + " history", count(u.Revisions, "revision", "revisions") + ", " + history},
-		{name + " growth", growth},
+	lines := []usageLine{{holdsName, strings.Join(holds, ", ")}}
+	if metastore != pebbleName { // It keeps only the revisions that are being read, and its quota does not count them.
+		lines = append(lines, usageLine{name + " history", count(u.Revisions, "revision", "revisions") + ", " + history})
 	}
+	lines = append(lines, usageLine{name + " growth", growth})
 	if u.MostRows > 0 {
 		lines = append(lines, usageLine{name + " rows", fmt.Sprintf("%d of the %d that fit into --memory-mib", u.allRows(), u.MostRows)})
 	}

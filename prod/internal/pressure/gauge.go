@@ -42,10 +42,8 @@ var ErrFull = errors.New("the metastore is full: retry when it has room again (n
 type Gauge struct {
 	// Disk, unless nil, says why the disk with the objects has no room for appends. Set it before the first use.
 	Disk func() error
-	// MostRows is that of core.Space. Set it before the first use.
-	MostRows int64
-
-	rowsOnDisk bool // Slowing appends would free no memory.
+	// Embedded must also be set before the first use.
+	Embedded Embedded
 
 	mu        sync.Mutex
 	space     core.Space
@@ -142,7 +140,7 @@ func (g *Gauge) NoteFull() {
 	}
 }
 
-// Space returns the last sample.
+// Space returns the last sample, as rewrites and refusals go by it.
 func (g *Gauge) Space() core.Space {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -150,7 +148,11 @@ func (g *Gauge) Space() core.Space {
 }
 
 func (g *Gauge) spaceLocked() core.Space {
-	return core.Space{InUse: g.space.InUse, Quota: g.space.Quota, MostRows: g.MostRows, SpanRows: g.memory.spanRows, Heap: g.memory.heap}
+	s := g.observedLocked()
+	if g.Embedded.RowsOnDisk { // Neither a round nor a refused append would free any memory.
+		s.Heap, s.MostRows = 0, 3*g.Embedded.MostWaitingRows // plan.RowBudget is a third.
+	}
+	return s
 }
 
 // Full reports whether etcd refuses puts.

@@ -18,7 +18,7 @@ func TestTheAdviceNamesWhatSetsTheLimit(t *testing.T) {
 	} {
 		t.Setenv("GOMEMLIMIT", variable)
 		synctest.Test(t, func(t *testing.T) {
-			var g Gauge
+			g := Gauge{Embedded: Embedded{MemoryBytes: 1 << 30}}
 			var log strings.Builder
 			g.Record(core.Space{Quota: 100}, false)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

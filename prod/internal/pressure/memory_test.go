@@ -20,7 +20,7 @@ func TestAppendsFollowWhatRewritesFree(t *testing.T) {
 		draw := func(label string, values ...int64) int64 { return rapid.SampledFrom(values).Draw(t, label) }
 		offered, freed := draw("appends a second", 2000, 600), draw("rows freed a second", 400, 1200, 0)
 		otherHeap, rows := draw("percent of the heap without span rows", 40, 60, 90), draw("span rows", 600_000, 0)
-		g, now := Gauge{MostRows: mostRows}, time.Unix(0, 0)
+		g, now := Gauge{Embedded: Embedded{MemoryBytes: 1 << 30}}, time.Unix(0, 0)
 		var refusingSince time.Time
 		for second := range 60 * minutes {
 			g.memory.noteHeap(now, g.Space(), otherHeap+rows/rowsPerPercent)

@@ -51,6 +51,7 @@ type Monitor struct {
 
 	Reader          Reader
 	BackupOvertaken func() bool // see Report
+	MostWaitingRows int64       // the same
 
 	mu        sync.Mutex
 	samples   []sample // of the last peakWindow, oldest first
@@ -140,6 +141,7 @@ func (m *Monitor) countRows(ctx context.Context) error {
 func (m *Monitor) report() Report {
 	space := m.Space()
 	r := Report{Quota: space.Quota, MostRows: space.MostRows, Heap: space.Heap, Disk: m.Stores.Disk(), Requests: map[string]float64{}}
+	r.MostWaitingRows = m.MostWaitingRows
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.compacted.IsZero() {

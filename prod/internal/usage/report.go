@@ -36,8 +36,10 @@ type Report struct {
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 
-	MostRows int64 `json:"most_rows,omitempty"`    // see core.Space
-	Heap     int64 `json:"heap_percent,omitempty"` // the same
+	MostRows int64 `json:"most_rows,omitempty"`    // see core.Space; 0 if the rows are not in the process's memory
+	Heap     int64 `json:"heap_percent,omitempty"` // see core.Space
+
+	MostWaitingRows int64 `json:"most_waiting_rows,omitempty"` // see daemon.Config
 
 	BackupOvertaken bool `json:"backup_overtaken,omitempty"` // compaction has ended the last backup of this process
 
