@@ -96,7 +96,7 @@ func (s *served) objects(bucket string) map[string]time.Time {
 func TestServeStarts(t *testing.T) {
 	tier.Processes(t)
 	s := newServed(t)
-	s.refused("runs its own etcd", "--etcd", "localhost:2379")
+	s.refused("runs its own metastore", "--etcd", "localhost:2379")
 	s.refused("give a shorter --data", "--data", filepath.Join(s.dir, strings.Repeat("x", 100)))
 	s.refused("there is no bucket mistyped", "--bucket", "mistyped")
 

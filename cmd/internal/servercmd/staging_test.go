@@ -1,6 +1,7 @@
 package servercmd
 
 import (
+	"cmp"
 	"io/fs"
 	"log/slog"
 	"strings"
@@ -13,6 +14,7 @@ func TestTheStagingFileFitsTheFreeSpace(t *testing.T) {
 	for _, c := range []struct {
 		askedMiB, freeMiB, wantMiB int64
 		plannedMiB                 int64
+		share                      stagingShare
 		err                        error
 	}{
 		{askedMiB: 2048, freeMiB: 3072, wantMiB: 2048},
@@ -23,10 +25,14 @@ func TestTheStagingFileFitsTheFreeSpace(t *testing.T) {
 		{askedMiB: 2048, freeMiB: 0, wantMiB: 1, plannedMiB: 2048},
 		{askedMiB: 0, freeMiB: 0, wantMiB: 0},
 		{askedMiB: 2048, err: fs.ErrNotExist, wantMiB: 2048},
+		{share: stagingInData, askedMiB: 2048, freeMiB: 8192, wantMiB: 2048},
+		{share: stagingInData, askedMiB: 2048, freeMiB: 8191, wantMiB: 2047},
+		{share: stagingBesideRecords, askedMiB: 2048, freeMiB: 65536, wantMiB: 2048},
+		{share: stagingBesideRecords, askedMiB: 2048, freeMiB: 8192, wantMiB: 256, plannedMiB: 2048},
 	} {
 		var log strings.Builder
 		cfg := daemon.AuditorConfig{StagingDir: "/staging", StagingBytes: c.askedMiB << 20}
-		fitStaging(&cfg, func(string) (int64, error) { return c.freeMiB << 20, c.err }, slog.New(slog.NewTextHandler(&log, nil)))
+		fitStaging(&cfg, cmp.Or(c.share, stagingApart), func(string) (int64, error) { return c.freeMiB << 20, c.err }, slog.New(slog.NewTextHandler(&log, nil)))
 		if warned := strings.Contains(log.String(), "dir=/staging"); cfg.StagingBytes != c.wantMiB<<20 || warned != (c.wantMiB < c.askedMiB) {
 			t.Errorf("%+v: the file has %d MiB, and the log says %q", c, cfg.StagingBytes>>20, &log)
 		}
