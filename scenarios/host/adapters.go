@@ -109,7 +109,7 @@ type database struct {
 }
 
 func (s *stores) database(net *network, p *process, a *metaAddress) *database {
-	return &database{&memstores.Database{Model: s.Model, Endpoint: endpoint{s, net, p, a}, Faults: faultsOf{net, p}, Pending: &net.landing}, s, net, p, a}
+	return &database{&memstores.Database{Model: s.Model, Endpoint: endpoint{s, net, p, a}, Faults: faultsOf{net, p}, Pending: &net.landing, Named: s.named}, s, net, p, a}
 }
 
 // session is a session of a database.

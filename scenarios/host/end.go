@@ -58,6 +58,7 @@ func (r *run) end(topics []*topic) Report {
 	copy(rep.Struck[:], rep.struck[:])
 	rep.Operations, rep.Breach = r.s.n, r.s.breach
 	rep.ThroughCache = r.throughCache.Load()
+	rep.engine = r.describeEngine()
 	return rep
 }
 

@@ -62,6 +62,7 @@ type run struct {
 	turns *journal.Journal
 	rng   *rand.Rand
 
+	engine    engine
 	directory *directory // holds the objects in place of the buckets; or nil
 
 	mirror *mirrored // or nil

@@ -208,6 +208,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	config := r.config(p)
 	r.s.locked(func() { p.address = n.address })
 	config.Meta = sharedDatabase{r.s.database(r.net, p, p.address)}
+	r.engine.describe(&config, r.shape.takesOver)
 	server := wiring.Server{
 		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: !r.shape.takesOver, Log: config.Log,
 		CheckFiles: func() (err error) {

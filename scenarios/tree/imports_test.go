@@ -80,7 +80,7 @@ var layers = []layer{
 	{folder: "internal/linefile"},
 	{folder: "internal/loadgen"},
 	{folder: "internal/testkit/machinetest", may: []string{"core", "core/format", "core/keys", "core/law", "internal/newcluster", "sim/world"}},
-	{folder: memstores, may: []string{"core/...", "internal/provider", "prod/exec", "prod/s3store", "sim/checks", "sim/world"}, foreign: []string{"k8s.io/utils"}},
+	{folder: memstores, may: []string{"core/...", "internal/provider", "internal/revisions", "prod/exec", "prod/s3store", "sim/checks", "sim/world"}, foreign: []string{"k8s.io/utils"}},
 	{folder: "internal/newcluster", may: []string{"core", "core/format", "core/keys"}},
 	{folder: "internal/model", pure: true},
 	{folder: "faults/mutants", may: []string{"internal/failures", "core/...", "faults/..."}, tests: []string{"internal/components", "sim"}},
