@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"nova/core/plan"
+	"nova/internal/shipped"
 	"nova/internal/testkit/tier"
 	"nova/prod/s2"
 )
@@ -66,17 +69,42 @@ func (s sustained) run(t *testing.T) {
 // Each batch has far more streams than its marker suggests.
 func TestRoundsBeginBeforeRowsOutgrowTheMemory(t *testing.T) {
 	tier.Computing(t)
-	synctest.Test(t, sustained{"", 80_000, 2000, 12 * time.Minute, 800_000, 270}.run)
+	synctest.Test(t, sustained{onEtcd, 80_000, 2000, 12 * time.Minute, 800_000, 270}.run)
+}
+
+func TestOnlyTakeOverBoundsTheRowsThatWaitInPebble(t *testing.T) {
+	tier.Computing(t)
+	most := float64(shipped.TakeOverWaitingRows(1024))
+	for flags, wantsRounds := range map[string]bool{"": false, " --take-over": true} {
+		synctest.Test(t, func(t *testing.T) {
+			long := time.Duration(most/2000*2) * time.Second // for twice as many rows
+			a, load := newAgedServer(t, onBucket+flags, devicesScale, scaleAbsorbs, slowRewrites), devices(80_000, 2000)
+			load.begin(a)
+			a.live(listOf(load), long+3*time.Minute)
+			status, peak := a.status(), float64(devicesScale*a.meter.read().spanRows)
+			rounds := status.Usage.Rewrites.Rounds[plan.CauseMemory]
+			t.Logf("with %q, %.0f rows have waited, and %d rounds have begun for them", flags, peak, rounds)
+			// The rows of the linger and of a round come on top.
+			if isBounded := peak < most+2000*150; rounds > 0 != wantsRounds || isBounded != wantsRounds {
+				t.Errorf("want a bound of about %.0f: %t", most, wantsRounds)
+			}
+			var text strings.Builder
+			a.must(status.Print(&text))
+			if strings.Contains(text.String(), "with --take-over") != wantsRounds || strings.Contains(text.String(), "fit into") || len(status.Reasons) > 0 {
+				t.Errorf("the status is\n%s", &text)
+			}
+		})
+	}
 }
 
 func TestRowsAndRewritesStayBoundedForHours(t *testing.T) {
 	tier.Soak(t)
 	const long = 2 * time.Hour
 	for name, s := range map[string]sustained{
-		"shared rows": {"", 20_000, 4000, long, 600_000, 21},
-		"capacity":    {"", 80_000, 1000, long, 700_000, 150},
-		"twice that":  {"", 80_000, 2000, long, 800_000, 270},
-		"long window": {withWeek, 80_000, 1000, long, 700_000, 150},
+		"shared rows": {onEtcd, 20_000, 4000, long, 600_000, 21},
+		"capacity":    {onEtcd, 80_000, 1000, long, 700_000, 150},
+		"twice that":  {onEtcd, 80_000, 2000, long, 800_000, 270},
+		"long window": {onEtcd + withWeek, 80_000, 1000, long, 700_000, 150},
 	} {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, s.run) })
 	}
@@ -85,9 +113,19 @@ func TestRowsAndRewritesStayBoundedForHours(t *testing.T) {
 // Simulated time has no memory, so the test sets the heap.
 func TestAShortageOfMemoryCostsOnlyTheExcess(t *testing.T) {
 	tier.Computing(t)
+	// No round could free the first rows. The last burst comes after the round.
+	if refusals := burstsInAShortage(t, onEtcd, "raise --memory-mib to 4, or move to PostgreSQL"); refusals[2] != 0 || refusals[6] == 0 || refusals[9] != 0 {
+		t.Errorf("with etcd, the bursts get %v refusals", refusals) // The advice is twice its part of 1,024.
+	}
+	if refusals := burstsInAShortage(t, " --take-over", "otherwise double --memory-mib"); slices.Max(refusals) != 0 {
+		t.Errorf("with Pebble, the bursts get %v refusals", refusals)
+	}
+}
+
+// burstsInAShortage returns how many appends of each of ten bursts are refused.
+func burstsInAShortage(t *testing.T, flags, advice string) (refusals []int64) {
 	synctest.Test(t, func(t *testing.T) {
-		const advice = "raise --memory-mib to 4, or move to PostgreSQL" // twice its part of 1,024
-		a := newAgedServer(t, onBucket, devicesScale, scaleAbsorbs, func(a *agedServer) { a.config.Heap = func() int64 { return 80 } })
+		a := newAgedServer(t, onBucket+flags, devicesScale, scaleAbsorbs, func(a *agedServer) { a.config.Heap = func() int64 { return 80 } })
 		load := devices(80_000, 0)
 		load.begin(a)
 		// burst appends to every stream at once, and then repeatedly to one that it has reached.
@@ -112,16 +150,12 @@ func TestAShortageOfMemoryCostsOnlyTheExcess(t *testing.T) {
 			time.Sleep(46 * time.Second)
 			return refused.Load()
 		}
-		var refusals []int64
 		for range 10 {
 			refusals = append(refusals, burst())
-		}
-		// No round could free the first rows. The last burst comes after the round.
-		if refusals[2] != 0 || refusals[6] == 0 || refusals[9] != 0 {
-			t.Errorf("the bursts get %v refusals", refusals)
 		}
 		if reasons := fmt.Sprint(a.status().Reasons); !strings.Contains(reasons, advice) {
 			t.Errorf("the status says %s", reasons)
 		}
 	})
+	return refusals
 }
