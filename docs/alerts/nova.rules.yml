@@ -21,14 +21,14 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "etcd does not answer: nobody can append"
+          summary: "The metastore does not answer: nobody can append"
           runbook: docs/alerts/NovaEtcdAway.md
       - alert: NovaEtcdFull
         expr: max(nova_outage{of="etcd-space"}) == 1
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "etcd has no space: nobody can append"
+          summary: "The metastore has no space: nobody can append"
           runbook: docs/alerts/NovaEtcdFull.md
       - alert: NovaNoAuditor
         expr: absent(nova_queue_backlog)
@@ -91,21 +91,21 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "etcd uses {{ $value | humanizePercentage }} of its quota: appends are refused from 80%"
+          summary: "The metastore uses {{ $value | humanizePercentage }} of its quota: appends are refused from 80%"
           runbook: docs/alerts/NovaEtcdFilling.md
-      # The heap falls with each round of rewrites.
+      # With etcd, the heap falls with each round of rewrites.
       - alert: NovaEtcdFilling
         expr: max_over_time(nova_heap_used_ratio[10m]) >= 0.65
         for: 12m
         labels: {severity: ticket}
         annotations:
-          summary: "A server with etcd inside is short of memory: double --memory-mib, or move to PostgreSQL"
+          summary: "A server with the metastore inside is short of memory: double --memory-mib"
           runbook: docs/alerts/NovaEtcdFilling.md
       - alert: NovaEtcdNotCompacted
         expr: max(nova_etcd_uncompacted_seconds) > 3 * 3600
         labels: {severity: ticket}
         annotations:
-          summary: "etcd is not being compacted: its history will fill it"
+          summary: "The metastore has kept an old revision for hours: its history takes more and more room"
           runbook: docs/alerts/NovaEtcdNotCompacted.md
       # A pg_dump holds back vacuum too, and mostly ends within the hour. A restarted server needs a minute to notice.
       - alert: NovaVacuumBlocked

@@ -132,17 +132,17 @@ tests:
         alertname: NovaEtcdFilling
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: "etcd uses 60% of its quota: appends are refused from 80%", runbook: docs/alerts/NovaEtcdFilling.md}
+            exp_annotations: {summary: "The metastore uses 60% of its quota: appends are refused from 80%", runbook: docs/alerts/NovaEtcdFilling.md}
       - eval_time: 39m
         alertname: NovaEtcdFilling
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: "etcd uses 77% of its quota: appends are refused from 80%", runbook: docs/alerts/NovaEtcdFilling.md}
+            exp_annotations: {summary: "The metastore uses 77% of its quota: appends are refused from 80%", runbook: docs/alerts/NovaEtcdFilling.md}
       - eval_time: 29m
         alertname: NovaEtcdNotCompacted
         exp_alerts:
           - exp_labels: {severity: ticket}
-            exp_annotations: {summary: "etcd is not being compacted: its history will fill it", runbook: docs/alerts/NovaEtcdNotCompacted.md}
+            exp_annotations: {summary: "The metastore has kept an old revision for hours: its history takes more and more room", runbook: docs/alerts/NovaEtcdNotCompacted.md}
   # A dump takes 40 minutes. Later a session is forgotten for 80, during which the server restarts.
   - interval: 1m
     input_series:
@@ -234,7 +234,7 @@ tests:
         alertname: NovaEtcdFilling
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
-            exp_annotations: {summary: "A server with etcd inside is short of memory: double --memory-mib, or move to PostgreSQL", runbook: docs/alerts/NovaEtcdFilling.md}
+            exp_annotations: {summary: "A server with the metastore inside is short of memory: double --memory-mib", runbook: docs/alerts/NovaEtcdFilling.md}
       - {eval_time: 20m, alertname: NovaEtcdFilling}
   # Sessions are refused, uploads wait for two seconds each, and reads only briefly.
   - interval: 1m
