@@ -6,7 +6,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,18 +86,18 @@ func (f *folder) empty(ctx context.Context) error {
 }
 
 func (f *folder) deleteObjects(ctx context.Context) error {
-	for first := ""; ; {
+	for last := []string(nil); ; {
 		keys, err := f.list(ctx)
 		switch {
 		case err != nil || len(keys) == 0:
 			return err
-		case keys[0] == first:
-			return fmt.Errorf("%s is still listed after its deletion", first)
+		case slices.Equal(keys, last):
+			return fmt.Errorf("%q is still listed after its deletion", keys[0])
 		}
 		if _, err := f.store.Delete(ctx, keys); err != nil {
 			return err
 		}
-		first = keys[0]
+		last = keys
 	}
 }
 
@@ -118,17 +120,22 @@ func (f *folder) abortUploads(ctx context.Context) error {
 }
 
 // eraseVersions removes what a versioned bucket keeps of the deleted objects. It returns a sentence about
-// what may remain, or "". That is no failure: the policy that Nova recommends forbids deleting versions.
-func (f *folder) eraseVersions(ctx context.Context) string {
+// what may remain, or "". A missing permission is no failure: the policy that Nova recommends forbids deleting versions.
+func (f *folder) eraseVersions(ctx context.Context) (remains string, _ error) {
 	if f.config.Cloud != nil {
-		return fmt.Sprintf("If the bucket has versioning or soft delete, it keeps the deleted objects of %s until its own rules expire them (%s).", f.url(), manualPage)
+		return fmt.Sprintf("If the bucket has versioning or soft delete, it keeps the deleted objects of %s until its own rules expire them (%s).", f.url(), manualPage), nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), emptyWithin)
 	defer cancel()
-	if err := f.store.EraseDemoVersions(ctx); err != nil {
-		return fmt.Sprintf("Old versions and delete markers may be left in %s (%v). A lifecycle rule can expire them, and %s has a command that removes them.", f.url(), err, manualPage)
+	err := f.store.EraseDemoVersions(ctx)
+	if err == nil {
+		return "", nil
 	}
-	return ""
+	const advice = "A lifecycle rule can expire them, and " + manualPage + " has a command that removes them"
+	if fault, ok := errors.AsType[*s3store.Fault](err); ok && fault.Status == http.StatusForbidden {
+		return fmt.Sprintf("Old versions and delete markers may be left in %s (%v). %s.", f.url(), err, advice), nil
+	}
+	return "", fmt.Errorf("old versions and delete markers may be left in %s (%w). %s", f.url(), err, advice)
 }
 
 const manualPage = "docs/stores.md#running-the-demo-on-a-bucket"
@@ -136,11 +143,12 @@ const manualPage = "docs/stores.md#running-the-demo-on-a-bucket"
 // howToRemove gives the command of the provider's own program that deletes the folder.
 func (f *folder) howToRemove() string {
 	const intro = "To delete the folder's objects, run: "
+	const cloudIntro = "To delete the folder's objects, point the provider's program at the same store, and run: "
 	switch f.config.About().Scheme {
 	case "gs":
-		return intro + "gcloud storage rm --recursive " + remedy.ShellWord(f.url())
+		return cloudIntro + "gcloud storage rm --recursive " + remedy.ShellWord(f.url())
 	case "az":
-		return intro + "az storage blob delete-batch --source " + remedy.ShellWord(f.store.Bucket()) + " --pattern " + remedy.ShellWord(path.Join(f.config.Prefix, "*"))
+		return cloudIntro + "az storage blob delete-batch --source " + remedy.ShellWord(f.store.Bucket()) + " --pattern " + remedy.ShellWord(path.Join(f.config.Prefix, "*"))
 	}
 	command := "aws s3 rm --recursive " + remedy.ShellWord(f.url())
 	if f.config.URL != "" {

@@ -129,7 +129,7 @@ func (r *Report) sentences() []string {
 			countOf(r.In.Records, "record"), size(r.In.Bytes), countOf(w.SlotsWritten, "slot")),
 		fmt.Sprintf("The auditors closed %s of slots, and copied %s into %s.",
 			countOf(w.ChainsSettled, "chain"), size(w.SettledBytes), countOf(w.SettledOutputs, "settled object")),
-		"  The two sizes differ because the second includes the small streams, each record's header, and any slots of an earlier run.",
+		"  The bytes copied differ from the bytes appended, because they include the small streams, each record's header, and any slots of an earlier run.",
 		fmt.Sprintf("They cleaned up %s, and retention trimmed %s. GC moved %s of live records out of mostly dead objects.",
 			countOf(w.StreamsGone, "deleted stream"), countOf(w.Retained, "time"), size(w.GCMoved)),
 		fmt.Sprintf("They deleted %s and %s that had become dead.", countOf(w.SlotsTrimmed, "slot"), countOf(w.ObjectsReaped, "settled object")),

@@ -126,7 +126,14 @@ func (d *demo) removeFolder(ctx context.Context, f *folder) error {
 	if err := f.remove(ctx, life); err != nil {
 		return leftError{err}
 	}
-	d.progress.say("%s", strings.TrimSpace("The folder "+f.url()+" is removed. "+f.eraseVersions(ctx)))
+	switch remains, err := f.eraseVersions(ctx); {
+	case err != nil:
+		return leftError{err}
+	case remains != "":
+		d.progress.say("The objects in %s are deleted. %s", f.url(), remains)
+	default:
+		d.progress.say("The folder %s is removed.", f.url())
+	}
 	return nil
 }
 

@@ -1,7 +1,9 @@
 package stores
 
 import (
+	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -15,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -224,6 +227,21 @@ func TestDemoNamesWhatItLeaves(t *testing.T) {
 		p.Kill()
 		mustSay(t, p.Output.String(), "aws s3 rm --recursive s3://"+bucket+"/"+folder+" --endpoint-url "+d.url)
 		d.mustBeAsBefore(folder)
+	})
+	run("a closed terminal", &distant{}, func(t *testing.T, d *distant) {
+		c := d.command(typedBucket)
+		progress, err := c.StderrPipe()
+		if err != nil || c.Start() != nil {
+			t.Fatal("the demo does not start", err)
+		}
+		began := false
+		for lines := bufio.NewScanner(progress); !began && lines.Scan(); {
+			began = strings.Contains(lines.Text(), "Two auditors")
+		}
+		if err := errors.Join(progress.Close(), c.Process.Signal(syscall.SIGHUP)); err != nil || !began || c.Wait() == nil {
+			t.Errorf("the demo has begun: %v, %v; want it to begin, and then to fail", began, err)
+		}
+		d.mustBeAsBefore("")
 	})
 	run("no permission to delete", &distant{}, func(t *testing.T, d *distant) {
 		p, folder := d.begin()
