@@ -87,10 +87,3 @@ func PebbleFailed(dir string, cause error) error {
 	}
 	return fmt.Errorf("the metastore cannot use %s (%w): %s", PebbleDir(dir), cause, remedy)
 }
-
-// DiskBytes returns the size of the disk of a directory.
-func DiskBytes(dir string) (int64, error) {
-	var disk syscall.Statfs_t
-	err := syscall.Statfs(dir, &disk)
-	return int64(disk.Blocks * uint64(disk.Bsize)), err
-}

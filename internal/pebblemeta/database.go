@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -37,6 +38,9 @@ type Config struct {
 	History time.Duration
 	// Quota is the size of the rows by which the cluster times rewrites and refuses requests.
 	Quota int64
+	// FreeBytes, unless nil, measures the disk. The quota is then at most the size of the rows and the free space
+	// together, so that rounds of rewrites and refusals come before a full disk ends the process.
+	FreeBytes func() (int64, error)
 	// Now is the wall clock at the start, by which a stored pause ends.
 	Now core.Ms
 	// Exit ends the process, because a write has failed or a file is damaged. It may also be called during Open.
@@ -57,6 +61,8 @@ type Database struct {
 	views    views
 	feed     feed
 	requests chan *request
+	// committing is when the commit began that is under way, or nil.
+	committing atomic.Pointer[time.Time]
 
 	closing chan struct{}
 	writing sync.WaitGroup
@@ -108,6 +114,17 @@ func admit(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// hangsAfter is how long a commit may take before the disk counts as hanging. A transaction has timed out by then.
+const hangsAfter = 10 * time.Second
+
+// checkDisk reports a commit that hangs. Other reads go on meanwhile, so only this tells probes and the status.
+func (d *Database) checkDisk() error {
+	if began := d.committing.Load(); began != nil && time.Since(*began) > hangsAfter {
+		return fmt.Errorf("a write to %s has not finished for %v: check that disk", d.config.Dir, time.Since(*began).Round(time.Second))
+	}
+	return nil
+}
+
 // MemberSpace returns the size of the rows. The store has no alarm: it never refuses a write for its quota.
 func (d *Database) MemberSpace(context.Context) (_ uint64, space core.Space, alarm bool, err error) {
 	v, err := d.views.newest()
@@ -115,7 +132,13 @@ func (d *Database) MemberSpace(context.Context) (_ uint64, space core.Space, ala
 		return 0, space, false, err
 	}
 	defer v.done()
-	return 0, core.Space{InUse: max(v.size, 1), Quota: d.config.Quota}, false, nil // 0 means unknown.
+	space = core.Space{InUse: max(v.size, 1), Quota: d.config.Quota} // 0 means unknown.
+	if d.config.FreeBytes != nil {
+		if free, err := d.config.FreeBytes(); err == nil {
+			space.Quota = min(space.Quota, space.InUse+free)
+		}
+	}
+	return 0, space, false, nil
 }
 
 // FileBytes returns the size of the store's files.

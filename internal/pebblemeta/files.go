@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -23,6 +25,24 @@ func (f files) must(err error) {
 	}
 }
 
+// shortOfFilesFor is how long the store waits for a file descriptor. Clients beyond the server's limit hold theirs
+// for three seconds.
+const shortOfFilesFor = 30 * time.Second
+
+// patiently repeats a call while the process has no descriptor left, so that a crowd of clients cannot end the server.
+func patiently(open func() (vfs.File, error)) (vfs.File, error) {
+	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+		f, err := open()
+		if lacks := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE); !lacks || time.Since(began) > shortOfFilesFor {
+			return f, err
+		}
+	}
+}
+
+func (f files) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+	return patiently(func() (vfs.File, error) { return f.FS.Open(name, options...) })
+}
+
 // Create syncs the folder before it creates a marker, which is the file that names the current manifest. Pebble
 // syncs the folder only after it has created both. A power cut could then keep the marker alone, and the store
 // would not open again.
@@ -32,19 +52,21 @@ func (f files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 		f.must(err)
 		f.must(errors.Join(folder.Sync(), folder.Close()))
 	}
-	created, err := f.FS.Create(name, category)
+	created, err := patiently(func() (vfs.File, error) { return f.FS.Create(name, category) })
 	f.must(err)
 	return file{created, f}, err
 }
 
+// ReuseForWrite renames the old log first, so that only the opening is repeated.
 func (f files) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	reused, err := f.FS.ReuseForWrite(old, name, category)
+	f.must(f.Rename(old, name))
+	reused, err := patiently(func() (vfs.File, error) { return f.OpenReadWrite(name, category) })
 	f.must(err)
 	return file{reused, f}, err
 }
 
 func (f files) OpenDir(name string) (vfs.File, error) {
-	folder, err := f.FS.OpenDir(name)
+	folder, err := patiently(func() (vfs.File, error) { return f.FS.OpenDir(name) })
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -130,6 +131,8 @@ func (d *Database) writeFirstState() (state, error) {
 // commit returns once a batch is on the disk. It ends the process otherwise.
 func (d *Database) commit(batch *pebble.Batch) {
 	defer d.exitOnPanic()
+	d.committing.Store(new(time.Now()))
+	defer d.committing.Store(nil)
 	if err := batch.Commit(pebble.Sync); err != nil {
 		d.exit(err)
 	}

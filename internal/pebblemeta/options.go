@@ -18,8 +18,11 @@ const (
 	fileFormat = pebble.FormatTableFormatV6
 	// A memtable gets one part in memtableShare of the memory, up to mostMemtable. A start reads as much of the log.
 	memtableShare, mostMemtable = 8, 64 << 20
-	// openTables bounds the file descriptors that the store takes from the clients.
-	openTables = 256
+	// openFiles fits beside the clients' connections under a limit of 1,024 descriptors.
+	openFiles = 100
+	// A table of the first level has one part in tableShare of a memtable, and each further level doubles that. So a
+	// few dozen tables hold the rows of the whole quota.
+	tableShare = 2
 	// manifestBytes bounds the list of changes to the tables, which a start reads.
 	manifestBytes = 4 << 20
 	// filterBits for each key let 99 of 100 lookups of an absent row skip a table. Most puts are of new rows.
@@ -31,7 +34,7 @@ func (d *Database) options() *pebble.Options {
 	o := &pebble.Options{
 		FS: d.files(), ErrorIfNotExists: !c.Create, FormatMajorVersion: fileFormat,
 		CacheSize: c.MemoryBytes, MemTableSize: uint64(min(c.MemoryBytes/memtableShare, mostMemtable)),
-		MaxOpenFiles: openTables, MaxManifestFileSize: manifestBytes,
+		MaxOpenFiles: openFiles, MaxManifestFileSize: manifestBytes,
 		Logger: logger{d},
 		EventListener: &pebble.EventListener{
 			// Pebble would repeat a failed flush or compaction without a pause.
@@ -39,6 +42,7 @@ func (d *Database) options() *pebble.Options {
 			DataCorruption:  func(i pebble.DataCorruptionInfo) { d.exit(damaged(fmt.Errorf("%s: %w", i.Path, i.Details))) },
 		},
 	}
+	o.TargetFileSizes[0] = int64(o.MemTableSize / tableShare)
 	o.Levels[0].FilterPolicy = bloom.FilterPolicy(filterBits) // The other levels inherit it.
 	return o
 }

@@ -78,26 +78,7 @@ func mustCommit(t *testing.T, db *Database, ws ...core.Write) (revision int64) {
 	return reply.Rev
 }
 
-// hookedDisk also covers the files of old logs that Pebble uses again, which errorfs leaves out.
-type hookedDisk struct {
-	vfs.FS
-	before errorfs.InjectorFunc
-}
-
-func hook(disk vfs.FS, before errorfs.InjectorFunc) vfs.FS {
-	return hookedDisk{errorfs.Wrap(disk, before), before}
-}
-
-func (h hookedDisk) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	f, err := h.FS.ReuseForWrite(old, name, category)
-	if err != nil {
-		return nil, err
-	}
-	return errorfs.WrapFile(f, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		op.Path = name
-		return h.before(op)
-	})), nil
-}
+func hook(disk vfs.FS, before errorfs.InjectorFunc) vfs.FS { return errorfs.Wrap(disk, before) }
 
 // process is one run of a server on a disk. After Config.Exit its goroutines block, and it touches no file.
 type process struct {

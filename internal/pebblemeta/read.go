@@ -109,7 +109,7 @@ func (d *Database) Rows(ctx context.Context, rev int64, from, end string, limit 
 }
 
 func (d *Database) pageAt(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
-	if err := admit(ctx); err != nil {
+	if err := cmp.Or(admit(ctx), d.checkDisk()); err != nil {
 		return unknown, err
 	}
 	v, err := d.views.at(rev)

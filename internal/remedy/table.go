@@ -3,7 +3,7 @@ package remedy
 const (
 	restoreDirectory = "stop the server, move the folder etcd out of --data, and start with --restore"
 	restoreSchema    = "stop the servers, and start them with --restore and an empty --postgres-schema"
-	largerQuota      = "start with a larger --etcd-quota-mib"
+	largerQuota      = "start with a larger --etcd-quota-mib, on a disk with room for it"
 	seeCompaction    = "see in the server's log why compaction fails"
 	stillStarting    = "See the log of nova serve, which may still be starting"
 )

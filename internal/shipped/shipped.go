@@ -40,11 +40,6 @@ const TakeOverBackupEvery = time.Minute
 // Each deployment loads every row while no server takes appends.
 func TakeOverWaitingRows(memoryMiB int64) int64 { return 512 * memoryMiB }
 
-// PebbleQuota is the default of --etcd-quota-mib on a disk of so many bytes. A quota counts a row at several times
-// its size in the files, which leaves room for compactions and for the other files. A quarter of the quota
-// bounds the rows that wait, so a small one causes more rounds of rewrites.
-func PebbleQuota(diskBytes int64) int64 { return min(max(diskBytes/2, EtcdQuota), 16<<30) }
-
 // AppendLinger is how long a batch waits for others while a slot is being written.
 const AppendLinger = 4 * time.Millisecond
 
@@ -58,6 +53,7 @@ const (
 const (
 	SlotBytes    = 4 << 20   // of records that fill a slot
 	EtcdQuota    = 2 << 30   // etcd's own default
+	PebbleQuota  = 16 << 30  // as on PostgreSQL; a quarter of it bounds the rows that wait for a rewrite
 	FetchCache   = 256 << 20 // an auditor's memory for the slots that rewrites read
 	StagingBytes = 2 << 30   // its file for those that do not fit there
 )

@@ -23,15 +23,18 @@ const pebbleShare = 10
 // startPebble opens the directory's metastore, or makes it, and serves it to other commands.
 func (d *directory) startPebble(socket url.URL, log *slog.Logger, undo *cleanup) error {
 	s := d.server
-	if err := d.chooseQuota(); err != nil {
-		return err
+	d.chooseQuota()
+	var freeBytes func() (int64, error)
+	if s.cluster.Objects == nil { // Otherwise the reserve of the records' store keeps room for the metastore.
+		freeBytes = func() (int64, error) { return datadir.FreeBytes(s.dir) }
 	}
 	if err := os.MkdirAll(datadir.EtcdDir(s.dir), 0o700); err != nil {
 		return err
 	}
 	db, err := pebblemeta.Open(pebblemeta.Config{
 		Dir: datadir.PebbleDir(s.dir), Create: d.engine == datadir.NoEngine,
-		MemoryBytes: s.memory.mib << 20 / pebbleShare, History: s.history, Quota: d.Quota(), Now: daemon.WallClock(), Log: log,
+		MemoryBytes: s.memory.mib << 20 / pebbleShare, History: s.history, Quota: d.Quota(), FreeBytes: freeBytes,
+		Now: daemon.WallClock(), Log: log,
 		Exit: func(cause error) { // An orderly stop would wait for the metastore.
 			log.Error("the server ends", "err", explainPebble(s.dir, cause))
 			os.Exit(1)
@@ -63,13 +66,10 @@ func (d *directory) startPebble(socket url.URL, log *slog.Logger, undo *cleanup)
 }
 
 // chooseQuota gives --etcd-quota-mib its default.
-func (d *directory) chooseQuota() error {
-	if d.server.shared.Changed("etcd-quota-mib") {
-		return nil
+func (d *directory) chooseQuota() {
+	if !d.server.shared.Changed("etcd-quota-mib") {
+		d.QuotaMiB = shipped.PebbleQuota >> 20
 	}
-	disk, err := datadir.DiskBytes(d.server.dir)
-	d.QuotaMiB = shipped.PebbleQuota(disk) >> 20
-	return err
 }
 
 func explainPebble(dir string, cause error) error {

@@ -22,9 +22,9 @@ type Metastore struct {
 // deleteDelay is half of the driver's timeout: rewrites go on even if nothing is compacted.
 const deleteDelay = 5 * time.Second
 
-// Delay is how long a transaction waits before it is sent.
+// Delay is how long a transaction waits before it is sent. In Pebble a delete frees its row at once.
 func (g *Gauge) Delay(ws []core.Write) time.Duration {
-	if slices.ContainsFunc(ws, deletesRefs) && g.Space().Reaches(core.SlowRewrites) && !g.Full() {
+	if !g.Embedded.RowsOnDisk && slices.ContainsFunc(ws, deletesRefs) && g.Space().Reaches(core.SlowRewrites) && !g.Full() {
 		return deleteDelay
 	}
 	return 0
