@@ -2,7 +2,6 @@ package pebblemeta
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,7 +18,6 @@ type group struct {
 	changes []change
 
 	known  map[string]stored // the rows that the group has looked up or written
-	lookup *pebble.Iterator  // over the rows before the group; nil until it is needed
 	buffer []byte
 }
 
@@ -53,7 +51,8 @@ func (g *group) apply(r *request) answer {
 	} else if slices.ContainsFunc(txn, isLeased) && (r.session == nil || r.session.Ended()) {
 		return answer{core.Reply{Outcome: core.Refused}, ErrSessionClosed}
 	}
-	holds, err := g.compare(txn)
+	err := g.learn(txn)
+	holds := err == nil && !slices.ContainsFunc(txn, g.fails)
 	var edits []edit
 	if holds {
 		edits, err = g.plan(txn)
@@ -71,15 +70,26 @@ func (g *group) apply(r *request) answer {
 
 func isLeased(w core.Write) bool { return w.Verb == core.VPutLeased }
 
-func (g *group) compare(txn []core.Write) (holds bool, err error) {
+// learn looks up the rows that a transaction names, unless the group knows them.
+func (g *group) learn(txn []core.Write) error {
+	var keys []string
 	for i := range txn {
-		if w := &txn[i]; w.Verb == core.VIf {
-			if row, err := g.find(w.Version.Key); err != nil || row.revision != w.Version.Rev {
-				return false, err
-			}
+		if _, known := g.known[txn[i].Version.Key]; !known && txn[i].Verb != core.VDelRange {
+			keys = append(keys, txn[i].Version.Key)
 		}
 	}
-	return true, nil
+	rows := make([]stored, len(keys))
+	if err := lookUp(g.db.pebble, keys, func(i int, entry []byte) { rows[i] = g.storedOf(entry) }); err != nil {
+		return err
+	}
+	for i, key := range keys {
+		g.known[key] = rows[i]
+	}
+	return nil
+}
+
+func (g *group) fails(w core.Write) bool {
+	return w.Verb == core.VIf && g.known[w.Version.Key].revision != w.Version.Rev
 }
 
 // plan returns the edits that change a row. core.CheckTxn has made sure that no two are of one row.
@@ -93,8 +103,7 @@ func (g *group) plan(txn []core.Write) (edits []edit, err error) {
 				return true
 			})
 		case w.Verb == core.VPut, w.Verb == core.VPutLeased, w.Verb == core.VDel:
-			var before stored
-			if before, err = g.find(key); w.Verb != core.VDel || before.revision != 0 {
+			if before := g.known[key]; w.Verb != core.VDel || before.revision != 0 {
 				edits = append(edits, edit{w.Verb, key, w.Val, before})
 			}
 		}
@@ -105,31 +114,6 @@ func (g *group) plan(txn []core.Write) (edits []edit, err error) {
 func (g *group) storedOf(entry []byte) stored {
 	revision, value := g.db.cutNumber(entry)
 	return stored{revision, len(value)}
-}
-
-// find looks a row up. It uses an iterator, because Pebble's Get passes over the filters of the last level,
-// and so would read a block for each new row.
-func (g *group) find(key string) (row stored, err error) {
-	if row, ok := g.known[key]; ok {
-		return row, nil
-	}
-	if g.lookup == nil {
-		if g.lookup, err = g.db.pebble.NewIter(&pebble.IterOptions{UseL6Filters: true}); err != nil {
-			return row, err
-		}
-	}
-	var entry []byte
-	if g.buffer = append(append(g.buffer[:0], rowKind), key...); g.lookup.SeekPrefixGE(g.buffer) {
-		if entry, err = g.lookup.ValueAndErr(); err == nil {
-			row = g.storedOf(entry)
-		}
-	}
-	if err = errors.Join(err, g.lookup.Error()); err != nil {
-		g.closeLookup()
-		return stored{}, err
-	}
-	g.known[key] = row
-	return row, nil
 }
 
 // write gives a transaction the next revision.
@@ -181,18 +165,5 @@ func (g *group) seal() bool {
 	g.must(g.batch.Delete(g.state.key(), nil))
 	g.state.group++
 	g.must(g.batch.Set(g.state.key(), g.state.value(), nil))
-	g.closeLookup()
 	return true
-}
-
-func (g *group) closeLookup() {
-	if g.lookup != nil {
-		_ = g.lookup.Close() // find has reported its error.
-		g.lookup = nil
-	}
-}
-
-func (g *group) close() {
-	g.closeLookup()
-	_ = g.batch.Close() // It fails only if it is closed already.
 }

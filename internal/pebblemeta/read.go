@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"nova/core"
 	"nova/internal/remedy"
 )
@@ -33,28 +31,17 @@ func (d *Database) read(ctx context.Context, f func(*view) error) error {
 
 // Get implements exec.Metastore.
 func (d *Database) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
-	replies := make([]core.Reply, len(keys))
-	err := d.read(ctx, func(v *view) (err error) {
-		for i := 0; i < len(keys) && err == nil; i++ {
-			replies[i], err = d.get(v, keys[i])
-		}
-		return err
+	replies := slices.Repeat([]core.Reply{{Outcome: core.Absent}}, len(keys))
+	err := d.read(ctx, func(v *view) error {
+		return lookUp(v.snapshot, keys, func(i int, entry []byte) {
+			row := d.rowOf(keys[i], entry)
+			replies[i] = core.Reply{Rev: row.Rev, Val: row.Val}
+		})
 	})
 	if err != nil {
 		return slices.Repeat([]core.Reply{unknown}, len(keys)), fmt.Errorf("get %d keys: %w", len(keys), err)
 	}
 	return replies, nil
-}
-
-func (d *Database) get(v *view, key string) (core.Reply, error) {
-	entry, closer, err := v.snapshot.Get(entryKey(rowKind, key))
-	if errors.Is(err, pebble.ErrNotFound) {
-		return core.Reply{Outcome: core.Absent}, nil
-	} else if err != nil {
-		return unknown, err
-	}
-	row := d.rowOf(key, entry)
-	return core.Reply{Rev: row.Rev, Val: row.Val}, closer.Close()
 }
 
 // Scan implements exec.Metastore. Unlike Rows, it does not keep its revision readable.

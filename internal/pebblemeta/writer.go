@@ -89,7 +89,7 @@ func (w *writer) commitGroup(first *request) {
 		d.views.publish(d.pebble.NewSnapshot(), w.state)
 		d.feed.publish(g.changes)
 	}
-	g.close()
+	_ = g.batch.Close() // It fails only if it is closed already.
 	for i, r := range requests {
 		if r.beginsBackup && answers[i].reply.Outcome == core.OK {
 			d.views.keepForBackup()
