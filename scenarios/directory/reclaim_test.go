@@ -107,7 +107,7 @@ func (l *leaky) has(o savedObject) bool {
 
 // markers returns the keys of the markers that name an object.
 func (l *leaky) markers(o savedObject) (found []string) {
-	rows, err := l.etcd.Get(l.t.Context(), "nova/due/", clientv3.WithPrefix())
+	rows, err := l.etcd.Get(l.t.Context(), "nova/due/", clientv3.WithPrefix(), clientv3.WithLimit(math.MaxInt32)) // The server requires a limit.
 	must(l.t, err)
 	for _, row := range rows.Kvs {
 		if strings.HasSuffix(string(row.Key), o.key) {

@@ -61,6 +61,12 @@ func (r *rig) server(dir string, flags ...string) *fleet.Process {
 	return r.OnDirectory(fmt.Sprint("serve-", rand.Uint32()), r.path(dir), flags...)
 }
 
+// chooseEtcd prepares a new directory for a server without a bucket, which then runs etcd.
+func (r *rig) chooseEtcd(dir string) {
+	r.ChooseEtcd(r.path(dir))
+	must(r.t, os.MkdirAll(r.path(dir+"/objects/local"), 0o700))
+}
+
 func (r *rig) start(p *fleet.Process) *fleet.Process {
 	r.t.Helper()
 	must(r.t, p.Start(r.nova))
@@ -151,7 +157,7 @@ func TestADirectoryIsEnough(t *testing.T) {
 	tool(t, "cp", "-R", r.path("data/objects"), r.path("torn"))
 	resume()
 	r.offer(load, 20)()
-	server.Restart(r.nova) // etcd now has refs to the later slots.
+	server.Restart(r.nova) // The metastore now has refs to the later slots.
 	r.offer(load, 20)()
 	server.Kill()
 	tool(t, "cp", "-R", r.path("data/etcd"), r.path("torn"))

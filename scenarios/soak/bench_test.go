@@ -5,7 +5,7 @@ import "testing"
 // BenchmarkLoad runs the soaks that have times and rates, and prints those. It is make bench-load.
 func BenchmarkLoad(b *testing.B) {
 	b.Run("IdleServers", func(b *testing.B) { idleServers(b) })
-	b.Run("ServeSurvivesKills", func(b *testing.B) { serveSurvivesKills(b) })
+	b.Run("ServeSurvivesKills", func(b *testing.B) { newServed(b).surviveKills(20) })
 	b.Run("ManySmallStreams", func(b *testing.B) { manySmallStreams(b) })
 	b.Run("SustainedAppends", func(b *testing.B) { sustainedAppends(b) })
 	b.Run("Overload", func(b *testing.B) { overload(b) })

@@ -19,7 +19,9 @@ func TestAServerStaysWithinItsMemory(t *testing.T) {
 	const capacity = 500 // appends a second
 	count, nova := flagOr("streams", *streams, 40_000), novabin.Current(t)
 	f := fleet.Start(t, nova, fleet.Config{Buckets: []string{"memory"}})
-	server := f.Server("serve", "--data", t.TempDir(), "--bucket", "memory", "--memory-mib", "512")
+	dir := t.TempDir()
+	f.ChooseEtcd(dir)
+	server := f.Server("serve", "--data", dir, "--bucket", "memory", "--memory-mib", "512")
 	if err := server.Start(nova); err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"context"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -15,9 +14,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
@@ -263,34 +259,6 @@ func TestServeAppliesItsInitFile(t *testing.T) {
 	}
 }
 
-func TestServeSurvivesKills(t *testing.T) {
-	tier.Soak(t)
-	serveSurvivesKills(t)
-}
-
-func serveSurvivesKills(t testing.TB) {
-	s := newServed(t)
-	s.must(s.server.Start(s.nova))
-	c := s.Client(time.Minute, s.server)
-	load := s.NewLoad(c, 50)
-	stop, slowest := load.Offer(200), time.Duration(0)
-	for range 20 {
-		time.Sleep(rand.N(2 * time.Second))
-		s.server.Kill()
-		began := time.Now()
-		s.must(s.server.Start(s.nova))
-		_, err := c.Stream(client.DefaultBasin, "load/0").Tail(t.Context())
-		s.must(err)
-		acked := load.Stats().Acked
-		await(t, "appends resume", func() bool { return load.Stats().Acked > acked })
-		slowest = max(slowest, time.Since(began))
-	}
-	stop()
-	measure(t, slowest.Seconds(), "slowest-restart-s")
-	s.must(load.ReadBack(50))
-	s.operate("every invariant holds", "verify")
-}
-
 func TestServeRestoresALostDirectory(t *testing.T) {
 	tier.Processes(t)
 	s := newServed(t, localDials)
@@ -307,8 +275,8 @@ func TestServeRestoresALostDirectory(t *testing.T) {
 
 	s.server.Kill()
 	s.refused("is older than the bucket", "--data", old, "--restore")
-	s.must(os.RemoveAll(filepath.Join(s.dir, "etcd", "member", "wal")))
-	s.refused("wal is damaged", "--restore")
+	s.must(os.RemoveAll(filepath.Join(s.dir, "etcd", "pebble")))
+	s.refused("pebble is damaged", "--restore")
 	s.must(os.RemoveAll(s.dir))
 	before := s.objects("served")
 	s.refused("start with --restore")
@@ -371,70 +339,6 @@ func (s *served) awaitStatus(says string) {
 	})
 }
 
-// ownEtcd connects to the server's etcd.
-func (s *served) ownEtcd() *clientv3.Client {
-	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{"unix://" + filepath.Join(s.dir, "run", "etcd")}, Logger: zap.NewNop()})
-	s.must(err)
-	s.t.Cleanup(func() { _ = etcd.Close() }) // It reports its own cancellation.
-	return etcd
-}
-
-// fill writes rows into the server's etcd until that fails.
-func (s *served) fill() (err error) {
-	for etcd := s.ownEtcd(); err == nil; {
-		within, cancel := context.WithTimeout(s.t.Context(), 20*time.Second)
-		_, err = etcd.Put(within, fmt.Sprint("filler/", time.Now().UnixNano()), strings.Repeat("x", 256<<10))
-		cancel()
-	}
-	return err
-}
-
-func TestServeRecoversFromTheSpaceAlarm(t *testing.T) {
-	tier.Processes(t)
-	s := newServed(t, "--etcd-quota-mib=16")
-	s.must(s.server.Start(s.nova))
-	load := s.load()
-	if err := s.fill(); !strings.Contains(err.Error(), "database space exceeded") {
-		t.Fatal(err)
-	}
-	const remedy = "start with a larger --etcd-quota-mib"
-	await(t, "the console has the remedy", func() bool {
-		_ = s.fill() // A defragmentation may have made room.
-		return strings.Contains(s.server.Page("/console/status"), remedy)
-	})
-	await(t, "the rows become history", func() bool {
-		_, err := s.ownEtcd().Delete(t.Context(), "filler/", clientv3.WithPrefix())
-		return err == nil
-	})
-	acked, stop := load.Stats().Acked, load.Offer(100)
-	await(t, "appends are taken again", func() bool { return load.Stats().Acked > acked+20 })
-	stop()
-	s.must(load.ReadBack(4))
-	s.awaitStatus("HEALTHY")
-}
-
-func TestServeOnAFullDisk(t *testing.T) {
-	tier.Soak(t)
-	s := newServed(t)
-	s.must(os.Mkdir(s.dir, 0o700))
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=160m", "tmpfs", s.dir).CombinedOutput(); err != nil {
-		t.Skipf("a small file system can only be mounted by root on Linux: %v: %s", err, out)
-	}
-	t.Cleanup(func() { s.server.Kill(); s.must(exec.Command("umount", "--lazy", s.dir).Run()) })
-	s.must(s.server.Start(s.nova))
-	load := s.load()
-	stop := load.Offer(100)
-	t.Log(s.fill())
-	if log := s.server.AwaitFailure(); !strings.Contains(log, "no space left on device") {
-		t.Errorf("the log does not name the cause:\n%s", log)
-	}
-	s.must(exec.Command("mount", "-o", "remount,size=1g", s.dir).Run())
-	s.must(s.server.Start(s.nova))
-	stop()
-	s.must(load.ReadBack(4))
-	s.operate("every invariant holds", "verify")
-}
-
 func TestServeStaysWithinItsMemory(t *testing.T) {
 	tier.Soak(t)
 	s := newServed(t)
@@ -448,7 +352,7 @@ func TestServeStaysWithinItsMemory(t *testing.T) {
 	}
 	time.Sleep(length)
 	stop()
-	t.Logf("after the load: a live heap of %d MiB, and %.0f MiB in etcd", s.server.LiveMiB(), s.server.Metric("nova_etcd_used_bytes")/(1<<20))
+	t.Logf("after the load: a live heap of %d MiB, and %.0f MiB in the metastore", s.server.LiveMiB(), s.server.Metric("nova_etcd_used_bytes")/(1<<20))
 	s.must(load.ReadBack(*streams))
 	stats, peak := load.Stats(), s.server.PeakMiB()
 	t.Logf("%s; at most %d MiB; requests: %s", stats, peak, s.server.Requests())

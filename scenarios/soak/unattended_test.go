@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -38,7 +37,16 @@ const unattendedQuotaMiB = 16
 
 func TestServeNeedsNoRestart(t *testing.T) {
 	tier.Soak(t)
-	u := &unattended{served: newServed(t), files: t.TempDir(), trusted: x509.NewCertPool()}
+	t.Run("Pebble", func(t *testing.T) { serveNeedsNoRestart(t, newServed(t)) })
+	t.Run("etcd", func(t *testing.T) {
+		s := newServed(t)
+		s.ChooseEtcd(s.dir)
+		serveNeedsNoRestart(t, s)
+	})
+}
+
+func serveNeedsNoRestart(t *testing.T, s *served) {
+	u := &unattended{served: s, files: t.TempDir(), trusted: x509.NewCertPool()}
 	u.start()
 	stop := u.load.Offer(50)
 	for _, step := range []func(){u.rotateSecret, u.revokeSecret, u.rotateCertificate, u.rotateTokens, u.failProvider, u.fillWithHistory} {
@@ -130,15 +138,11 @@ func (u *unattended) failProvider() {
 
 // fillWithHistory writes three times the quota to one key.
 func (u *unattended) fillWithHistory() {
-	etcd := u.ownEtcd()
-	for range 3 * unattendedQuotaMiB {
-		await(u.t, "etcd takes a write", func() bool {
-			within, cancel := context.WithTimeout(u.t.Context(), 20*time.Second)
-			defer cancel()
-			_, err := etcd.Put(within, "filler", strings.Repeat("x", 1<<20))
-			return err == nil
-		})
+	rows := u.fillers()
+	for range 3 * unattendedQuotaMiB << 20 / fillerBytes {
+		await(u.t, "the metastore takes a write", func() bool { return rows.put(0) == nil })
 	}
+	rows.remove()
 }
 
 func (u *unattended) path(name string) string { return filepath.Join(u.files, name) }

@@ -10,6 +10,7 @@ import (
 	"nova/internal/child"
 	"nova/internal/testkit/novabin"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -99,10 +100,16 @@ func (p *Process) HoldPort() {
 // instead, the error has the end of its log.
 func (p *Process) Start(nova novabin.Binary) error { return p.start(nova, cmp.Or(p.probe, "/readyz")) }
 
-func (p *Process) start(nova novabin.Binary, probe string) error {
+// Spawn starts a stopped process, and waits for nothing.
+func (p *Process) Spawn(nova novabin.Binary) error {
+	_, err := p.spawn(nova)
+	return err
+}
+
+func (p *Process) spawn(nova novabin.Binary) (*exec.Cmd, error) {
 	log, err := os.OpenFile(p.LogFile(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { _ = log.Close() }() // The child has a descriptor of its own.
 	cmd := p.fleet.command(nova, p.proxy.url, p.args)
@@ -112,17 +119,21 @@ func (p *Process) start(nova novabin.Binary, probe string) error {
 		cmd.ExtraFiles = []*os.File{p.socket}
 	}
 	cmd.Stdout, cmd.Stderr = log, log
-	started, err := child.Start(cmd)
+	p.child, err = child.Start(cmd)
+	return cmd, err
+}
+
+func (p *Process) start(nova novabin.Binary, probe string) error {
+	cmd, err := p.spawn(nova)
 	if err != nil {
 		return err
 	}
-	p.child = started
 	for timeout := time.After(2 * time.Minute); ; {
 		if _, err = p.get(probe); err == nil {
 			return nil
 		}
 		select {
-		case <-started.Done():
+		case <-p.child.Done():
 			return fmt.Errorf("%s ended with %s:\n%s", p.Name, cmd.ProcessState, p.logTail())
 		case <-timeout:
 			return fmt.Errorf("%s is not ready: %w", p.Name, err)
