@@ -30,7 +30,7 @@ import (
 	"nova/sim/replay"
 )
 
-// ofFormat3 are the fixtures of nova serve that have an etcd.
+// ofFormat3 are the fixtures of nova serve that have their metastore in --data.
 var ofFormat3 = slices.Concat(servedReleases, suffixed(directoryReleases, withoutBucket))
 
 // The subtests share one build of nova.

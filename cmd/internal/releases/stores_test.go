@@ -9,7 +9,9 @@ import (
 
 	"nova/cmd/internal/upgrade"
 	"nova/cmd/nova/demo"
+	"nova/internal/datadir"
 	"nova/internal/format0"
+	"nova/internal/pebblemeta"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/s2"
@@ -27,16 +29,30 @@ type fixture struct {
 func openFixture(t *testing.T, name string) *fixture {
 	f := &fixture{t: t}
 	f.dir, f.manifest = unpack(t, name)
-	if isServed(name) { // The embedded stores look for etcd here.
+	engine, err := datadir.EngineOf(dataOf(name, f.dir))
+	must(t, err)
+	if isServed(name) && engine == datadir.WithEtcd { // The embedded stores look for etcd here.
 		must(t, os.Rename(filepath.Join(f.dir, servedDir, "etcd"), filepath.Join(f.dir, "etcd")))
 	}
-	var err error
 	f.stack, err = embedded.Start(t.Context(), embedded.Config{Dir: f.dir, NoFsync: true})
 	must(t, err)
 	t.Cleanup(func() { must(t, f.stack.Close()) })
 	f.config = demo.LocalConfig(f.stack, daemon.Local(), slog.New(slog.DiscardHandler))
 	f.expireLeases()
+	if engine == datadir.WithPebble {
+		f.config.Meta = openPebble(t, datadir.PebbleDir(dataOf(name, f.dir)))
+	}
 	return f
+}
+
+func openPebble(t *testing.T, dir string) *pebblemeta.Database {
+	db, err := pebblemeta.Open(pebblemeta.Config{
+		Dir: dir, MemoryBytes: 8 << 20, History: datadir.KeepHistory, Quota: 1 << 30, Now: daemon.WallClock(),
+		Exit: func(err error) { panic(err) },
+	})
+	must(t, err)
+	t.Cleanup(func() { must(t, db.Close()) })
+	return db
 }
 
 // expireLeases saves the wait for the leases of killed processes.
