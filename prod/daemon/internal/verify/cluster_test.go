@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"nova/core"
 	"nova/core/format"
@@ -19,7 +20,8 @@ type stored struct {
 	backlog.Backlog
 	rows    map[string]string
 	objects map[core.Store]map[string]string
-	opens   func() // unless nil, it is called before the chunks of an object are read
+	opens   func()       // unless nil, it is called before the chunks of an object are read
+	tails   atomic.Int64 // counts the reads of tails
 }
 
 func store(b backlog.Backlog) *stored {
@@ -47,7 +49,7 @@ func (s *stored) cluster(together int64) *Cluster {
 	}
 	c.Dials.Shards, c.Stores.ByClass[core.Standard] = s.Shards, s.Stores
 	for name, objects := range s.objects {
-		c.Objects[name] = storedObjects{sorted: sortKeys(objects), opens: s.opens}
+		c.Objects[name] = storedObjects{sorted: sortKeys(objects), opens: s.opens, tails: &s.tails}
 	}
 	return c
 }
@@ -85,6 +87,7 @@ type storedObjects struct {
 	exec.ObjectStore
 	sorted
 	opens func()
+	tails *atomic.Int64
 }
 
 // Do lists, or reads a tail.
@@ -97,6 +100,7 @@ func (s storedObjects) Do(_ context.Context, op core.Op, _ *exec.Body) (reply co
 		}
 		return reply, nil
 	}
+	s.tails.Add(1)
 	content := s.values[op.Key]
 	return core.Reply{Val: strings.Clone(content[max(int64(len(content))-op.Len, 0):]), Size: int64(len(content))}, nil
 }

@@ -23,6 +23,9 @@ const (
 	listPage  = 1000 // objects of one listing
 	tailWidth = 64   // tails read abreast
 	tailFirst = 4096 // bytes of an object's tail that are asked for first
+
+	// slotTailFirst is the same for a slot. A busy star's footers have more than the 55 chunks that fit into tailFirst.
+	slotTailFirst = 16 << 10
 )
 
 // uploader is a store whose unfinished uploads can all be listed.
@@ -105,7 +108,11 @@ func (c *Cluster) readTails(ctx context.Context, s *law.Snapshot) error {
 // readTail reads an object's footer and trailer, as law.Object wants them.
 func (c *Cluster) readTail(ctx context.Context, o *law.Object) (there bool, err error) {
 	at := core.Obj{Store: o.Store, Key: o.Key}
-	for n := int64(sizes.Limit(tailFirst, 128)); ; n = format.TailRead {
+	first := int64(tailFirst)
+	if ownerOfObject(o.Key).isChain {
+		first = slotTailFirst
+	}
+	for n := sizes.Limit(first, 128); ; n = format.TailRead {
 		r, err := c.readStore(ctx, core.ReadTail(at, n))
 		switch {
 		case err != nil:

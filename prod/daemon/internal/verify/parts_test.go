@@ -60,6 +60,16 @@ func TestMemoryIsBoundedByWhatIsJudgedTogether(t *testing.T) {
 	}
 }
 
+func TestTheFooterOfABusySlotTakesOneRead(t *testing.T) {
+	for appends, reads := range map[uint64]int64{200: 1, 250: 2} {
+		s := store(backlog.Backlog{Streams: appends, PerSlot: appends, Batches: 1, Stores: []core.Store{"a"}})
+		v, err := s.cluster(0).Verify(t.Context(), Options{Quick: true})
+		if want := reads * int64(s.Slots()); err != nil || !v.OK || s.tails.Load() != want {
+			t.Errorf("slots of %d appends: %d reads, want %d; %+v, %v", appends, s.tails.Load(), want, v, err)
+		}
+	}
+}
+
 // However a cluster is divided, its verdict is that of one judge of the whole.
 func TestSeedsOfParts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
