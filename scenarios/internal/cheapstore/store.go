@@ -31,7 +31,7 @@ type Store struct {
 
 	mu      sync.Mutex
 	objects map[string]*object    // by path: /BUCKET/KEY
-	paths   []string              // of the objects, sorted
+	paths   sortedPaths           // of the objects
 	uploads map[string]*multipart // by id
 }
 
@@ -137,6 +137,27 @@ func (s *Store) route(w http.ResponseWriter, r *http.Request) *refusal {
 	return nil
 }
 
+// Put stores an object at a path, /BUCKET/KEY, without a request.
+func (s *Store) Put(path string, body []byte) {
+	o := &object{tag: newTag(), written: time.Now().UTC()}
+	for b := range slices.Chunk(body, blockSize) {
+		o.content = append(o.content, block{slices.Clone(pack(b)), 0, len(b)})
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.set(path, o)
+}
+
+// First returns the first path with a prefix, or "".
+func (s *Store) First(prefix string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if path := s.paths.next(prefix); strings.HasPrefix(path, prefix) {
+		return path
+	}
+	return ""
+}
+
 func (s *Store) find(path string) *object {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -215,7 +236,7 @@ func (s *Store) copied(r *http.Request) (content, *refusal) {
 	return c, nil
 }
 
-// The next four need s.mu.
+// The next five need s.mu.
 
 func (s *Store) complete(w io.Writer, r *http.Request, id string, tags []string) *refusal {
 	o := &object{nil, newTag(), time.Now().UTC(), s.uploads[id].header}
@@ -236,23 +257,27 @@ func (s *Store) complete(w io.Writer, r *http.Request, id string, tags []string)
 
 // publish stores an object if the request's conditions hold.
 func (s *Store) publish(r *http.Request, o *object) bool {
-	i, exists := slices.BinarySearch(s.paths, r.URL.Path)
+	_, exists := s.objects[r.URL.Path]
 	if exists && r.Header.Get("If-None-Match") == "*" {
 		return false
 	}
 	if tag := r.Header.Get("If-Match"); tag != "" && (!exists || s.objects[r.URL.Path].tag != tag) {
 		return false
 	}
-	if !exists {
-		s.paths = slices.Insert(s.paths, i, r.URL.Path)
-	}
-	s.objects[r.URL.Path] = o
+	s.set(r.URL.Path, o)
 	return true
 }
 
+func (s *Store) set(path string, o *object) {
+	if s.objects[path] == nil {
+		s.paths = s.paths.with(path)
+	}
+	s.objects[path] = o
+}
+
 func (s *Store) remove(path string) {
-	if i, exists := slices.BinarySearch(s.paths, path); exists {
-		s.paths = slices.Delete(s.paths, i, i+1)
+	if s.objects[path] != nil {
+		s.paths = s.paths.without(path)
 		delete(s.objects, path)
 	}
 }
@@ -262,11 +287,11 @@ func (s *Store) list(bucket string, q url.Values) []string {
 	var files, folders []string
 	under, mark, most := bucket+q.Get("prefix"), q.Get("delimiter"), min(cmp.Or(number(q.Get("max-keys")), 1000), 1000)
 	for from := max(under, bucket+q.Get("start-after")+"\x00", q.Get("continuation-token")); ; {
-		i, _ := slices.BinarySearch(s.paths, from)
-		if i == len(s.paths) || !strings.HasPrefix(s.paths[i], under) {
+		path := s.paths.next(from)
+		if !strings.HasPrefix(path, under) {
 			return append(append(files, folders...), leaves("IsTruncated", "false"))
 		}
-		path, o := s.paths[i], s.objects[s.paths[i]]
+		o := s.objects[path]
 		if len(files)+len(folders) == most {
 			return append(append(files, folders...), leaves("IsTruncated", "true", "NextContinuationToken", path))
 		}

@@ -29,10 +29,11 @@ import (
 // Config describes the stores of a fleet. The zero value is an etcd with its default quota and
 // five minutes of history.
 type Config struct {
-	Postgres     bool     // the metastore is PostgreSQL, and no etcd runs; see pgtest.Start
-	NoInit       bool     // no cluster is made
-	InitFlags    []string // further flags of nova init
-	Buckets      []string // that exist beside nova-standard and nova-express
+	Postgres     bool         // the metastore is PostgreSQL, and no etcd runs; see pgtest.Start
+	NoInit       bool         // no cluster is made
+	InitFlags    []string     // further flags of nova init
+	Buckets      []string     // that exist beside nova-standard and nova-express
+	Store        http.Handler // the S3 server, in this process; nil: a real one, whose objects are files
 	QuotaBytes   int64
 	CompactEvery time.Duration // etcd is compacted this often, up to the revision of one period ago
 	ReadLatency  time.Duration // 0: the constant ReadLatency
@@ -64,11 +65,11 @@ func Start(tb testing.TB, nova novabin.Binary, c Config) *Fleet {
 	} else {
 		f.startFirstEtcd()
 	}
-	s3, err := embedded.StartVersityProcess(tb.Context(), embedded.ProcessConfig{Buckets: append([]string{"nova-standard", "nova-express"}, c.Buckets...)})
-	must(tb, err)
-	tb.Cleanup(func() { must(tb, s3.Stop()) })
-
-	f.s3, f.s3Dir = s3.S3, s3.Dir
+	if c.Store != nil {
+		f.serveStore(c.Store)
+	} else {
+		f.startVersity()
+	}
 	if c.NoInit {
 		return f
 	}
@@ -80,10 +81,23 @@ func Start(tb testing.TB, nova novabin.Binary, c Config) *Fleet {
 
 // OnStore returns a fleet without a metastore, whose S3 server is a handler. Only the latencies of c apply.
 func OnStore(tb testing.TB, store http.Handler, c Config) *Fleet {
+	f := &Fleet{tb: tb, config: c, dir: tb.TempDir()}
+	f.serveStore(store)
+	return f
+}
+
+func (f *Fleet) serveStore(store http.Handler) {
 	server := httptest.NewServer(store)
-	tb.Cleanup(server.Close)
-	s3 := embedded.Endpoint{URL: server.URL, AccessKey: "unchecked", SecretKey: "unchecked"}
-	return &Fleet{tb: tb, config: c, dir: tb.TempDir(), store: store, s3: s3}
+	f.tb.Cleanup(server.Close)
+	f.store, f.s3 = store, embedded.Endpoint{URL: server.URL, AccessKey: "unchecked", SecretKey: "unchecked"}
+}
+
+func (f *Fleet) startVersity() {
+	buckets := append([]string{"nova-standard", "nova-express"}, f.config.Buckets...)
+	s3, err := embedded.StartVersityProcess(f.tb.Context(), embedded.ProcessConfig{Buckets: buckets})
+	must(f.tb, err)
+	f.tb.Cleanup(func() { must(f.tb, s3.Stop()) })
+	f.s3, f.s3Dir = s3.S3, s3.Dir
 }
 
 func (f *Fleet) startFirstEtcd() {

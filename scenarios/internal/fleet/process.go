@@ -26,6 +26,8 @@ type Process struct {
 	URL  string   // where a star serves clients
 	Env  []string // variables that replace those of the fleet
 
+	Cgroup string // the directory of a cgroup in which the process starts; or ""
+
 	fleet      *Fleet
 	args       []string
 	metricsURL string
@@ -117,6 +119,9 @@ func (p *Process) spawn(nova novabin.Binary) (*exec.Cmd, error) {
 	if p.socket != nil {
 		cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `export LISTEN_PID=$$ LISTEN_FDS=1; exec "$0" "$@"`}, cmd.Args...)
 		cmd.ExtraFiles = []*os.File{p.socket}
+	}
+	if p.Cgroup != "" {
+		cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, p.Cgroup}, cmd.Args...)
 	}
 	cmd.Stdout, cmd.Stderr = log, log
 	p.child, err = child.Start(cmd)
