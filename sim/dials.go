@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"nova/core"
+	"nova/core/plan"
 	"nova/internal/shipped"
 )
 
@@ -108,6 +109,14 @@ func (s *Sim) drawProductionDials() bool {
 	d.StagedBytes, d.Shards = 1<<30, s.Dials.Shards
 	s.Dials, s.Options.ProductionDials, s.Options.LosesMetastore = d, true, false
 	return true
+}
+
+// drawErasureDelay gives a quarter of the runs that are not like production another --erasure-delay: the shortest that
+// the flag allows, or one that a teardown must wait in several steps.
+func (s *Sim) drawErasureDelay() {
+	if d := &s.Dials; !likeProduction(s.choose) {
+		d.ErasureDelay = [8]core.Ms{d.GateRetry, 5 * plan.BetweenRounds(d) / 2}[s.choose("erasure delay", 8)]
+	}
 }
 
 // Space returns how full the metastore is. The quota follows from the dials, which a record has,
