@@ -48,7 +48,7 @@ func TestAHangingDiskFailsTheProbesUntilItAnswers(t *testing.T) {
 		}{{hangsAfter, core.OK, 0}, {1, core.Unknown, 0}, {hangsAfter, core.OK, 1}} {
 			time.Sleep(c.after)
 			page, err := db.Rows(t.Context(), 0, "", "", 1)
-			if page.Outcome != c.want || len(page.Rows) != c.rows || err != nil && !strings.Contains(err.Error(), "check that disk") {
+			if page.Outcome != c.want || len(page.Rows) != c.rows || (err != nil && !strings.Contains(err.Error(), "check that disk")) {
 				t.Errorf("%+v: the page is %+v, %v", c, page, err)
 			}
 		}

@@ -287,7 +287,7 @@ func TestAPauseOutlastsRestarts(t *testing.T) {
 			if exists(t, db, key) != (test.left > 0) || exists(t, db, "star") {
 				t.Errorf("%s: the wrong rows exist after the restarts", name)
 			}
-			if time.Sleep(1); exists(t, db, key) {
+			if time.Sleep(time.Nanosecond); exists(t, db, key) {
 				t.Errorf("%s: the pause does not end", name)
 			}
 		})
@@ -309,7 +309,7 @@ func TestOnlyAnAbandonedSessionOfThisProcessExpires(t *testing.T) {
 		if time.Sleep(leaseTTL - 1); !exists(t, db, "k") {
 			t.Error("the row goes early")
 		}
-		if time.Sleep(1); exists(t, db, "k") {
+		if time.Sleep(time.Nanosecond); exists(t, db, "k") {
 			t.Error("the row stays")
 		}
 	})

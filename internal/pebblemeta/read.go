@@ -108,7 +108,7 @@ func (d *Database) pageAt(ctx context.Context, rev int64, from, end string, limi
 }
 
 func checkRange(from, end string, limit int) error {
-	if limit < 1 || end != "" && end <= from {
+	if limit < 1 || (end != "" && end <= from) {
 		return fmt.Errorf("scan [%s, %s) for %d rows: the range is empty, or the limit is below 1", from, end, limit)
 	}
 	return nil
@@ -117,7 +117,8 @@ func checkRange(from, end string, limit int) error {
 func (d *Database) page(v *view, from, end string, limit int) (core.Reply, error) {
 	page := core.Reply{Rev: v.revision}
 	err := walk(v.snapshot, bounds(rowKind, from, end), func(key, entry []byte) bool {
-		if page.More = len(page.Rows) == limit; !page.More {
+		page.More = len(page.Rows) == limit
+		if !page.More {
 			page.Rows = append(page.Rows, d.rowOf(string(key), entry))
 		}
 		return !page.More

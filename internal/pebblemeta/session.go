@@ -120,7 +120,8 @@ func (s *Session) Ended() bool {
 
 // expireAfter is called with s.mu held.
 func (s *Session) expireAfter(d time.Duration) {
-	if s.deadline = time.Now().Add(d); s.timer == nil {
+	s.deadline = time.Now().Add(d)
+	if s.timer == nil {
 		s.timer = time.AfterFunc(d, s.expire)
 	} else {
 		s.timer.Reset(d)

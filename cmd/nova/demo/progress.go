@@ -85,7 +85,7 @@ func (p *progress) say(format string, args ...any) {
 	p.clear()
 	at := fmt.Sprintf("%.1fs", time.Since(p.began).Seconds())
 	for line := range strings.SplitSeq(fmt.Sprintf(format, args...), "\n") {
-		fmt.Fprintf(p.w, "%7s %s\n", at, human.EscapeLine(line)) // It may quote a store's answer.
+		_, _ = fmt.Fprintf(p.w, "%7s %s\n", at, human.EscapeLine(line)) // It may quote a store's answer.
 		at = ""
 	}
 }

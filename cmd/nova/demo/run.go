@@ -186,7 +186,8 @@ func (d *demo) runOn(ctx context.Context, on *stores) (err error) {
 			err = fmt.Errorf("%w: %w", err, cause)
 		}
 	}()
-	if d.cluster, err = open(ctx, on.cluster); err != nil {
+	d.cluster, err = open(ctx, on.cluster)
+	if err != nil {
 		return err
 	}
 	defer d.cluster.Close()

@@ -54,7 +54,8 @@ func (d *demo) startEmbedded(ctx context.Context) (*stores, error) {
 		return stack.Close()
 	}
 	if d.cfg.ObjectCache {
-		if d.cache, err = startCache(stack, d.cfg.Log); err != nil {
+		d.cache, err = startCache(stack, d.cfg.Log)
+		if err != nil {
 			return nil, errors.Join(err, s.close())
 		}
 		s.cluster.Caches = []string{d.cache.at}
@@ -74,7 +75,8 @@ func (d *demo) startOnBucket(ctx context.Context) (_ *stores, err error) {
 		}
 	}()
 	d.progress.enter("Measuring the store's latency and reading its clock.")
-	if d.link, err = f.probe(ctx); err != nil {
+	d.link, err = f.probe(ctx)
+	if err != nil {
 		return nil, err
 	}
 	d.cfg.Dials = d.link.stretch(d.cfg.Dials, d.total)
