@@ -156,5 +156,5 @@ func (d *demo) untried() string {
 	}
 	all = append(all, "a separate bucket for the express class", "replicas in several buckets", "an object cache",
 		"restoring the metastore", "heavy load", "an outage of the store")
-	return "Not tried: " + strings.Join(all, "; ") + ". nova bucket check tests more of the store's behaviour."
+	return "Not tried: " + strings.Join(all, "; ") + ". To test more of the store, run nova bucket check URL."
 }

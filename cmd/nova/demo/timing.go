@@ -42,7 +42,7 @@ func (f *folder) probe(ctx context.Context) (l link, _ error) {
 		if err != nil {
 			return l, fmt.Errorf("list %s: %w", f.url(), err)
 		} else if len(keys) > 0 {
-			return l, fmt.Errorf("the store lists %s in the new folder %s: check it with nova bucket check", keys[0], f.url())
+			return l, fmt.Errorf("the store lists %s in the new folder %s: check the store with nova bucket check URL", keys[0], f.url())
 		}
 		took = append(took, core.Ms(time.Since(began).Milliseconds()))
 		ahead, known := f.store.Endpoint().Skew()
