@@ -57,9 +57,23 @@ func (f files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 	return file{created, f}, err
 }
 
+// List ends the process if it fails. Pebble lists the folder when its background work has begun already. If Open
+// returned that error, the work would meet closed caches, and its panic would hide the remedy.
+func (f files) List(dir string) ([]string, error) {
+	names, err := f.FS.List(dir)
+	f.must(err)
+	return names, err
+}
+
+func (f files) Rename(old, name string) error {
+	err := f.FS.Rename(old, name)
+	f.must(err)
+	return err
+}
+
 // ReuseForWrite renames the old log first, so that only the opening is repeated.
 func (f files) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	f.must(f.Rename(old, name))
+	f.must(f.FS.Rename(old, name))
 	reused, err := patiently(func() (vfs.File, error) { return f.OpenReadWrite(name, category) })
 	f.must(err)
 	return file{reused, f}, err
