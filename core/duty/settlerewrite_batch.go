@@ -25,12 +25,14 @@ const (
 //  2. Give up the slots whose loss an operator has accepted (writeOff).
 //  3. Find the chunks of slots without an intact footer (spanFinder).
 //  4. List the streams that the chunks belong to.
-//  5. Judge and rewrite them, Dials.MemberPlan at a time (memberPlan).
+//  5. Find how far their windows may reach without outgrowing the fetch cache (reachFinder).
+//  6. Judge and rewrite them, Dials.MemberPlan at a time (memberPlan).
 type rewriteBatch struct {
 	batchSlots
 	step     batchStep
 	writeOff writeOff
 	finder   spanFinder
+	reach    reachFinder
 
 	limits  windowLimits
 	streams []streamRange // that no plan has had yet, ascending; immutable
@@ -105,7 +107,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite, eras i
 			b.plan.ends.Make(n)
 			b.streams, b.step = b.streams[n:], batchJudgeStreams
 		case batchJudgeStreams:
-			if !b.plan.judge(t, e, era, b.missing) {
+			if !b.extendReach(t.Branch(0), e, era) || !b.plan.judge(t, e, era, b.missing) {
 				return core.Working
 			}
 			b.plan.putQuietFirst(b.quiet)
@@ -149,6 +151,18 @@ func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrit
 	case dense: // To ask each stream whether it has crossed would read the whole backlog.
 		b.keepTriggered(d, plan.LeastToCross(d))
 	}
+}
+
+// extendReach reports whether it has finished. It reads only before the first plan.
+func (b *rewriteBatch) extendReach(t core.Turn, e *core.Env, era *SettleRewrite) bool {
+	if first := b.marker.Slots[0].Slot; b.limits.reach > 0 && len(b.plan.streams) > 0 {
+		if !b.reach.find(t, e, era, &b.marker, first+b.limits.reach) {
+			return false
+		}
+		b.limits.reach = max(first+b.limits.reach, b.reach.end) - first
+	}
+	b.reach = reachFinder{}
+	return true
 }
 
 // sharedLimits returns the limits while several eras share the fetch cache. They always admit the batch.

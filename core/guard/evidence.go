@@ -102,6 +102,8 @@ func (e *evidence) learn(s *sent, r *core.Reply) {
 			e.marker = op.Key
 		}
 		e.learnRow(r.Row(op.Key), s.at)
+	case op.Kind == core.KScan && e.isOf(keys.Denorm) && s.Path.Len() > 2 && isMarkerOf(keys.Denorm, op.Key):
+		// A branch of an era sums the sizes of later batches. The era's own markers remain those of its last scan.
 	case op.Kind == core.KScan && ok:
 		e.learnScan(op, r)
 	case op.Kind == core.KTxn && ok:

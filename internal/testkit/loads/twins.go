@@ -16,6 +16,7 @@ type Neighbour string
 // The neighbours. A reader needs a whole server: see DrawReaderTwins.
 const (
 	Bulk        Neighbour = "bulk"
+	Burst       Neighbour = "burst"
 	Trims       Neighbour = "trims"
 	ShortPolicy Neighbour = "short policy"
 	Deletions   Neighbour = "deletions"
@@ -57,6 +58,10 @@ func DrawTwins(seed uint64, neighbour Neighbour, long, wait core.Ms) *Twins {
 	case Bulk:
 		other.Streams, other.RecordBytes = pick(r, 1, 3), pick[int64](r, 300_000, 1_000_000)
 		other.repeat(pick(r, tick, 2*tick), 0, long)
+	case Burst: // The first slots of the backlog are larger than the rest, and take a twentieth of the staging file.
+		const slots = 5
+		other.Together, other.RecordBytes = other.Streams, alone.Staging/20/slots/int64(other.Streams)
+		other.repeat(tick, 0, slots*tick)
 	case Trims:
 		other.Trims = int(long / pick(r, Minute, 10*Minute))
 	case ShortPolicy: // Its records expire in their slots only with the longer wait.

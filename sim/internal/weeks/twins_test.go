@@ -20,7 +20,7 @@ func TestANeighbourLeavesQuietStreamsAloneForThreeDays(t *testing.T) {
 }
 
 func compareTwins(t *testing.T, seed uint64, long, wait core.Ms) {
-	for _, neighbour := range []loads.Neighbour{loads.Bulk, loads.Trims, loads.ShortPolicy, loads.Deletions, loads.Restarts} {
+	for _, neighbour := range []loads.Neighbour{loads.Bulk, loads.Burst, loads.Trims, loads.ShortPolicy, loads.Deletions, loads.Restarts} {
 		t.Run(string(neighbour), func(t *testing.T) {
 			t.Parallel()
 			loads.DrawTwins(seed, neighbour, long, wait).Compare(t, func(t *testing.T, load *loads.Load) loads.Cost { return runFleet(t, load, 1) })

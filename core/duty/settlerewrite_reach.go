@@ -1,0 +1,60 @@
+package duty
+
+import (
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/core/plan"
+)
+
+// reachFinder finds up to which slot a chain surely fits into Dials.StagedBytes, from the batch that is worked on.
+// It sums the whole slots that the batch markers name. The batch's own slots give only an estimate (stagedSlots),
+// and if they are larger than the later ones, that would have every stream rewritten twice in one round.
+type reachFinder struct {
+	task
+	checkpoint uint64 // of the chain, when the batch was opened; 0 without Dials.StagedBytes
+	end        uint64 // the slots before it are summed; 0: none yet
+	bytes      int64
+}
+
+// find reports whether it has finished. It reads nothing if the estimate reaches the checkpoint. If a marker
+// cannot be read, it ends there.
+func (f *reachFinder) find(t core.Turn, e *core.Env, era *SettleRewrite, batch *format.BatchMarker, estimate uint64) bool {
+	if estimate >= f.checkpoint {
+		return true
+	}
+	if f.end == 0 && !f.add(&e.Dials, batch) {
+		return true
+	}
+	for f.end < f.checkpoint {
+		page, v := f.scan(t, func() core.Op {
+			key, _ := keys.ParseDue(era.markers[era.current].Key)
+			at := func(slot uint64) string { return keys.DueDenorm(key.Shard, key.Star, key.Epoch, slot) }
+			return core.Scan(at(f.end), at(f.checkpoint), e.Dials.ScanPage)
+		})
+		if v != core.Done {
+			return v != core.Working
+		}
+		for _, row := range page.Rows {
+			if marker, err := format.DecodeBatchMarker(row.Val); err != nil || !f.add(&e.Dials, &marker) {
+				return true
+			}
+		}
+		if !page.More {
+			break
+		}
+	}
+	return true
+}
+
+// add sums the slots of a batch, and reports whether all of them fit.
+func (f *reachFinder) add(d *core.Dials, batch *format.BatchMarker) bool {
+	for _, slot := range batch.Slots {
+		f.bytes += slot.Footer.Off + slot.Footer.Len + plan.StagedOverhead
+		if f.bytes > d.StagedBytes {
+			return false
+		}
+		f.end = slot.Slot + 1
+	}
+	return true
+}
