@@ -87,6 +87,13 @@ func (r *Results[T]) Set(i int, v T) { r.own[i] = v }
 // Insert stores a new value before value i, which moves up, as all after it do.
 func (r *Results[T]) Insert(i int, v T) { r.own = slices.Insert(r.own, i, v) }
 
+// GrowIfFull makes room for n further values if there is none for one. Insert would double the room.
+func (r *Results[T]) GrowIfFull(n int) {
+	if len(r.own) == cap(r.own) {
+		r.own = append(make([]T, 0, len(r.own)+n), r.own...)
+	}
+}
+
 // Delete drops value i. All after it move down.
 func (r *Results[T]) Delete(i int) { r.own = slices.Delete(r.own, i, i+1) }
 

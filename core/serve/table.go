@@ -58,6 +58,7 @@ func (b *openStreams) set(s openStream) {
 		page.Set(k, s)
 		return
 	}
+	page.GrowIfFull(pageStreams / 8)
 	if page.Insert(k, s); page.Len() == pageStreams {
 		rows := page.All()
 		b.pages.Set(i, resultsOf(rows[:pageStreams/2]))

@@ -19,6 +19,7 @@ package streams
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -130,6 +131,7 @@ func (s *Service) read(ctx context.Context, at front.Address, id uint64) (*known
 }
 
 func (s *Service) remember(at front.Address, k *known) {
+	at.Basin, at.Stream = strings.Clone(at.Basin), strings.Clone(at.Stream) // They are parts of a whole request's head.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.known[at]
