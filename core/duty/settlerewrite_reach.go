@@ -7,9 +7,12 @@ import (
 	"nova/core/plan"
 )
 
-// reachFinder finds up to which slot a chain surely fits into Dials.StagedBytes, from the batch that is worked on.
+// reachFinder finds up to which slot a chain fits into Dials.StagedBytes, from the batch that is worked on.
 // It sums the whole slots that the batch markers name. The batch's own slots give only an estimate (stagedSlots),
 // and if they are larger than the later ones, that would have every stream rewritten twice in one round.
+//
+// If all fit, it takes the slots from the checkpoint on to be like those. A round includes a batch whose marker
+// exists, even if its absorb has not ended yet.
 type reachFinder struct {
 	task
 	checkpoint uint64 // of the chain, when the batch was opened; 0 without Dials.StagedBytes
@@ -44,6 +47,7 @@ func (f *reachFinder) find(t core.Turn, e *core.Env, era *SettleRewrite, batch *
 			break
 		}
 	}
+	f.end += uint64((e.Dials.StagedBytes - f.bytes) * int64(f.end-batch.Slots[0].Slot) / f.bytes)
 	return true
 }
 
