@@ -142,9 +142,7 @@ func (d *SettleRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			if v == core.Working {
 				return v
 			}
-			if e.Dials.StagedBytes > 0 {
-				d.batch.reach.checkpoint = head.Val.Checkpoint
-			}
+			d.batch.reach.checkpoint = head.Val.Checkpoint
 			next := rewriteMoveBatch
 			if d.lease.Rev == 0 { // This is the job's marker: the era has just begun.
 				next = rewriteTakeLease

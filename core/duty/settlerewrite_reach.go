@@ -15,7 +15,7 @@ import (
 // exists, even if its absorb has not ended yet.
 type reachFinder struct {
 	task
-	checkpoint uint64 // of the chain, when the batch was opened; 0 without Dials.StagedBytes
+	checkpoint uint64 // of the chain, when the batch was opened
 	end        uint64 // the slots before it are summed; 0: none yet
 	bytes      int64
 }
