@@ -44,6 +44,8 @@ type batch struct {
 	bytes   int64          // of its chunks
 	mixed   bool           // it has a large chunk
 
+	later []format.BatchSlot // the slots after it, whose markers the era has read for their sizes
+
 	streamBytes map[string]int64 // by the key of each stream, as is the following; never ranged over
 	checked     map[string]bool  // it has a chunk at which its spread is checked
 }
@@ -153,15 +155,19 @@ func (w *rewrites) replied(e *sim.Effect, r *core.Reply) {
 		return
 	}
 	w.working = true
+	b := w.batches[e.Path.Branch(jobLevel)]
 	if strings.HasPrefix(e.Op.Key, "due/denorm/") {
 		for _, row := range append(slices.Clip(r.Rows), r.Row(e.Op.Key)) {
 			due, _ := keys.ParseDue(row.Key) // A foreign row does not decode either.
 			if m, err := format.DecodeBatchMarker(row.Val); err == nil {
 				w.markers[keys.Slot(due.Star, due.Epoch, m.Slots[0].Slot)] = m
+				if b != nil && e.Path.Len() == jobLevel+2 {
+					b.later = append(b.later, m.Slots...)
+				}
 			}
 		}
 	}
-	if b := w.batches[e.Path.Branch(jobLevel)]; b != nil && isFooterRead(e) && e.Met(sim.Damage) == nil {
+	if b != nil && isFooterRead(e) && e.Met(sim.Damage) == nil {
 		if footer, err := format.DecodeFooter(r.Val); err == nil {
 			b.addFooter(&w.Dials, footer)
 		}
@@ -189,6 +195,25 @@ func largeChunk(d *core.Dials) int64 { return d.SizeTrigger / 32 }
 // readByRange is the length from which a chunk does not pass through the fetch cache. It too is 256 KiB in production.
 func readByRange(d *core.Dials) int64 { return max(largeChunk(d), 1<<10) }
 
+// slotsInCache is how many slots fit into a cache, counted from the batch's first. The slots of which the era knows
+// nothing are taken to be like the others: like those of the batch, or like all whose markers it has read.
+func (b *batch) slotsInCache(capacity int64) uint64 {
+	own := b.bytes
+	for _, slot := range b.Slots {
+		own += slot.Footer.Len + cacheOverhead
+	}
+	likeTheBatch := uint64(capacity * int64(len(b.Slots)) / own)
+	var fitting uint64
+	var bytes int64
+	for _, slot := range slices.Concat(b.Slots, b.later) {
+		if bytes += slot.Footer.Off + slot.Footer.Len + cacheOverhead; bytes > capacity {
+			return max(likeTheBatch, fitting)
+		}
+		fitting = slot.Slot + 1 - b.Slots[0].Slot
+	}
+	return max(likeTheBatch, uint64(capacity*int64(fitting)/bytes))
+}
+
 // judgeWindow holds the refs that a member replaces to its era's share of the cache. A window that goes further
 // evicts the slots for which other members and chains then wait. Eras only end during a page, so the share was
 // no larger as the window was chosen.
@@ -196,11 +221,8 @@ func (w *rewrites) judgeWindow(e *sim.Effect, b *batch) {
 	if len(b.chunks) < 2 || b.mixed || w.Dials.StagedBytes == 0 {
 		return
 	}
-	cached, first, eras := b.bytes, b.Slots[0].Slot, runningLanes(e, jobLevel)
-	for _, slot := range b.Slots {
-		cached += slot.Footer.Len + cacheOverhead
-	}
-	share := max(b.End()-first, uint64(w.Dials.StagedBytes*int64(len(b.Slots))/cached)/uint64(eras))
+	first, eras := b.Slots[0].Slot, runningLanes(e, jobLevel)
+	share := max(b.End()-first, b.slotsInCache(w.Dials.StagedBytes)/uint64(eras))
 	chunks, bytes, refs := 0, int64(0), w.replacedSpanRows(e.Op.Txn)
 	for _, ref := range refs {
 		from, slot := first, ref.Spans[0].Slot
