@@ -187,5 +187,5 @@ func (s *Service) open(ctx context.Context, q *resolve.Request, k *known) (*stre
 	if q.Pins {
 		s.moves.pinned.Add(k.id, 1)
 	}
-	return &stream{service: s, star: star, at: q.At, known: k, moves: moves, try: q.Try, sender: q.Sender()}, nil
+	return &stream{service: s, star: star, at: q.At, known: k, purpose: q.Purpose, moves: moves, try: q.Try, sender: q.Sender()}, nil
 }

@@ -23,19 +23,22 @@ func testAnAppendToAReplacedStreamIsRetried(t *testing.T) {
 	a, _ := f.service("a")
 	b, _ := f.service("b")
 	for _, c := range []struct {
-		name                         string
-		recreated, onAppend, hasAcks bool
-		want                         s2.Code
+		name                                  string
+		recreated, onAppend, hasAcks, noLines bool
+		want                                  s2.Code
 	}{
 		{name: "recreated", recreated: true, want: s2.CodeHotServer},
 		{name: "created on append", onAppend: true, want: s2.CodeHotServer},
 		{name: "deleted", want: s2.CodeStreamNotFound},
 		{name: "a session that has appended", recreated: true, hasAcks: true, want: s2.CodeStreamNotFound},
+		{name: "no lines, created on append", onAppend: true, noLines: true, want: s2.CodeHotServer},
+		{name: "no lines, deleted", noLines: true, want: s2.CodeStreamNotFound},
 	} {
 		_, _, err := b.EnsureBasin(t.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{CreateStreamOnAppend: c.onAppend}})
 		must(t, err)
 		f.create(a, c.name, s2.StreamConfig{})
-		session := f.open(a, c.name, front.ToAppend).Appender(t.Context())
+		open := f.open(a, c.name, front.ToAppend)
+		session := open.Appender(t.Context())
 		if c.hasAcks {
 			must(t, f.add(session, text("one")))
 		}
@@ -43,7 +46,12 @@ func testAnAppendToAReplacedStreamIsRetried(t *testing.T) {
 		if c.recreated {
 			f.create(b, c.name, s2.StreamConfig{})
 		}
-		if err := f.add(session, text("two")); said(err) != c.want {
+		if c.noLines {
+			_, err = open.Tail(t.Context())
+		} else {
+			err = f.add(session, text("two"))
+		}
+		if said(err) != c.want {
 			t.Errorf("%s: %v; want %s", c.name, err, c.want)
 		}
 		if c.want == s2.CodeHotServer {

@@ -24,6 +24,7 @@ type stream struct {
 	star    *daemon.Star
 	at      front.Address
 	known   *known
+	purpose front.Purpose
 	tail    requestTail
 	page    daemon.Page // what the next Read is expected to take
 	// added is the last batch of the request's appender. Only the goroutine that calls Add uses it.

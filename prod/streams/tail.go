@@ -32,6 +32,8 @@ func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
 	tail, err := s.askTail(ctx)
 	if err == nil {
 		s.tail.confirmed = &tail
+	} else if s.purpose == front.ToAppend { // An append of no lines is answered with the tail.
+		err = s.service.orRetry(ctx, s.at, s.known, err)
 	}
 	return tail, err
 }
