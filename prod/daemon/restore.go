@@ -184,7 +184,7 @@ func (r *Restored) checkLog(ctx context.Context, cl *Cluster, o *RestoreOptions)
 
 var (
 	errInUse     = remedy.Restore.Errorf("the metastore is in use")
-	errOvertaken = errors.New("restore: " + restore.TakenOver)
+	errOvertaken = remedy.RestoreAgain.After("if no other restore is running or has finished,").Errorf("restore: %s", restore.TakenOver)
 )
 
 // isGone reports whether a bucket or its contents are absent. One that denies access may be intact.
