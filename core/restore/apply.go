@@ -108,9 +108,9 @@ func (a *apply) run(t core.Turn, e *core.Env, claim core.Version, batch []backup
 			if v != core.Done {
 				return v
 			}
-			for i, p := range a.plans {
+			for _, p := range a.plans {
 				if p.holder != 0 {
-					p.dropEarlier(&e.Dials, &batch[i], holders[0].Val, t.Now, report)
+					p.dropHolder(&e.Dials, holders[0].Val, t.Now, report)
 					holders = holders[1:]
 				}
 				a.txns = appendWhole(a.txns, p.writes)
@@ -177,21 +177,16 @@ func (p *changePlan) putDescriptor(d *core.Dials, id uint64, stream *format.Stre
 	return append(writes, plan.ArmEmpty(d, id, stream, now)...)
 }
 
-// dropEarlier leaves a name to the later of two streams: that of the change, or the holder.
-func (p *changePlan) dropEarlier(d *core.Dials, c *backup.Change, holder string, now core.Ms, report *Report) {
-	other, err := format.DecodeStream(holder)
+// dropHolder deletes the stream that has the name which a change takes. The log has the changes in their order, so the
+// holder is the earlier stream. Their births cannot tell that: they come from clocks, and a create may land late.
+func (p *changePlan) dropHolder(d *core.Dials, holder string, now core.Ms, report *Report) {
+	stream, err := format.DecodeStream(holder)
 	if err != nil {
 		return
 	}
-	_, id, stream := parseChange(c)
-	if other.Birth <= stream.Birth {
-		id, stream = p.holder, other
-	} else {
-		p.writes = nil
-	}
-	report.logLacks("the deletion of " + streamName(id, stream.Bucket, stream.Name) + ": a later stream has its name, so it is deleted")
+	report.logLacks("the deletion of " + streamName(p.holder, stream.Bucket, stream.Name) + ": a later stream has its name, so it is deleted")
 	stream.Deleted, stream.DeletedAt = true, now
-	p.writes = append(plan.PutTombstone(d, id, stream, now), p.writes...)
+	p.writes = append(plan.PutTombstone(d, p.holder, stream, now), p.writes...)
 }
 
 // raiseWatermark returns the writes for a trim that no slot records.

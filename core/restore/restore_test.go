@@ -167,6 +167,26 @@ func TestALossNeedsAPerson(t *testing.T) {
 	}
 }
 
+// A stream's birth comes from the clock of its star, and a create may land long after it was sent.
+func TestALostDeletionLeavesTheNameToTheStreamThatWasLoggedLater(t *testing.T) {
+	c := newCluster(t)
+	behind := c.Now
+	c.Now += c.Dials.Skew
+	deleted := c.create("s")
+	var verb serve.Delete
+	c.must(true, func(t core.Turn, e *core.Env) core.Verdict { return verb.Step(t, e, deleted) })
+	c.remove(c.newestLog())
+	c.Now = behind
+	live := c.create("s")
+	c.fill(live, 3)
+	c.Meta = world.Meta{}
+	report, v := c.restore(Order{AcceptLoss: true})
+	if want := streamName(deleted, "b", "s"); v != core.Done || len(report.Losses) != 1 || !strings.Contains(report.Losses[0], want) {
+		t.Errorf("the restore ends %s with the losses %q, want only the deletion of %s", v, report.Losses, want)
+	}
+	c.wantEnd(live, 3)
+}
+
 func TestAnUnreadableBackupIsPassedOver(t *testing.T) {
 	c := newCluster(t)
 	id := c.create("s")

@@ -49,7 +49,7 @@ func (c *Cluster) followLosses(change *world.Change) {
 	_, noManifest := keys.ParseManifest(change.Key)
 	switch {
 	case strings.HasPrefix(change.Key, keys.SlotsPrefix) && !checks.IsFence(object),
-		strings.HasPrefix(change.Key, keys.LogsPrefix) && logsDeletion(object):
+		strings.HasPrefix(change.Key, keys.LogsPrefix) && tombstonesIn(object) != nil:
 		t.uncovered = append(t.uncovered, object)
 	case strings.HasPrefix(change.Key, keys.LogsPrefix) && changesIn(object) != nil:
 		t.otherLogs = append(t.otherLogs, object)
@@ -68,6 +68,9 @@ func (c *Cluster) followLosses(change *world.Change) {
 		}
 		if t.otherLogs != nil {
 			c.tryLoss(change, t.otherLogs[random.IntN(len(t.otherLogs))], false)
+		}
+		if i := slices.IndexFunc(t.uncovered, c.hasSuccessor); i >= 0 {
+			c.tryLoss(change, t.uncovered[i], false)
 		}
 		t.uncovered, t.otherLogs, t.losses = nil, nil, t.losses+1
 	}
@@ -152,15 +155,6 @@ func (c *Cluster) streamsWithRecords(o *world.Object, after int64) (ids []uint64
 	return ids
 }
 
-// logsDeletion reports whether a log object has a stream's tombstone.
-func logsDeletion(o *world.Object) bool {
-	return slices.ContainsFunc(changesIn(o), func(change backup.Change) bool {
-		_, noStream := keys.ParseStream(change.Key)
-		stream, _ := format.DecodeStream(change.Val)
-		return noStream == nil && stream.Deleted
-	})
-}
-
 // tryLoss restores the buckets as they were before a manifest, but without an object, and judges the result.
 // A restore that finds a loss may then be repeated under faults.
 func (c *Cluster) tryLoss(manifest *world.Change, lost *world.Object, repeat bool) {
@@ -178,6 +172,7 @@ func (c *Cluster) tryLoss(manifest *world.Change, lost *world.Object, repeat boo
 	}
 	c.announceStars(w, lost)
 	landStragglers(w, lost)
+	c.backdateSuccessors(w, lost)
 	left := c.evidenceIn(w.Clone(), lost)
 	if left.isAbsorbed() {
 		return

@@ -1,0 +1,73 @@
+package restores
+
+import (
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/core/backup"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/sim/world"
+)
+
+// If the change log lacks a stream's deletion, a restore must choose between that stream and its successor, which is
+// a later stream of the same name.
+
+// tombstonesIn returns the deleted streams that a log object holds.
+func tombstonesIn(o *world.Object) (tombstones []format.Stream) {
+	for _, change := range changesIn(o) {
+		_, noStream := keys.ParseStream(change.Key)
+		if stream, _ := format.DecodeStream(change.Val); noStream == nil && stream.Deleted {
+			tombstones = append(tombstones, stream)
+		}
+	}
+	return tombstones
+}
+
+// successorOf returns the id of the stream that now has the name of a deleted one, or 0.
+func (c *Cluster) successorOf(deleted format.Stream) uint64 {
+	row, _ := c.World.Meta.Lookup(keys.Name(deleted.Bucket, deleted.Name))
+	name, _ := format.DecodeName(row.Val) // An absent row decodes to the zero value.
+	return name.ID
+}
+
+// hasSuccessor reports whether an object logs the deletion of a stream that has a successor.
+func (c *Cluster) hasSuccessor(o *world.Object) bool {
+	return strings.HasPrefix(o.Key, keys.LogsPrefix) && slices.ContainsFunc(tombstonesIn(o), func(s format.Stream) bool { return c.successorOf(s) != 0 })
+}
+
+// backdateSuccessors gives the successor of each stream that a lost log object deletes an earlier birth than that stream
+// has. A create that lands late does so, and so does a star whose clock is behind, but seeds seldom draw either.
+func (c *Cluster) backdateSuccessors(w *world.World, lost *world.Object) {
+	if !c.hasSuccessor(lost) {
+		return
+	}
+	backedUp := c.evidenceIn(w, lost).backedUp
+	for _, deleted := range tombstonesIn(lost) {
+		if id := c.successorOf(deleted); id != 0 && backedUp[keys.Stream(id)] == "" { // A stream has only one birth.
+			logBirth(w, id, deleted.Birth-1)
+		}
+	}
+}
+
+// logBirth changes a stream's birth in all intact objects of the change log.
+func logBirth(w *world.World, id uint64, birth core.Ms) {
+	for _, item := range listAll(w, keys.LogsPrefix) {
+		var rows []core.Row
+		eachRow(w, item.Key, func(row core.Row) { rows = append(rows, row) })
+		i := slices.IndexFunc(rows, func(row core.Row) bool { return row.Key == keys.ChangePrefix+keys.Stream(id) })
+		if i < 0 {
+			continue
+		}
+		change, _ := backup.ChangeOf(rows[i])
+		stream, _ := format.DecodeStream(change.Val) // Package law reports rows that do not decode.
+		stream.Birth = birth
+		rows[i].Val = strings.TrimSuffix(rows[i].Val, change.Val) + stream.Encode()
+		for _, bucket := range w.Buckets() {
+			if o := bucket.Lookup(item.Key); o != nil {
+				w.PutObject(bucket.Name, o.Key, world.Literal(format.Seal(o.Key, format.EncodeRows(rows))), o.Born)
+			}
+		}
+	}
+}
