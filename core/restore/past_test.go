@@ -61,6 +61,21 @@ func TestAChangeWithoutATimeIsReported(t *testing.T) {
 	}
 }
 
+// A flush that repeats another one gives a store the object that it has missed, with a later time.
+func TestAChangeHasTheEarliestTimeOfItsReplicas(t *testing.T) {
+	c := newCluster(t)
+	id := c.create("first")
+	key, until := c.newestLog(), c.Now
+	c.Now += 1000
+	val, _ := format.Unseal(key, c.Land(core.ReadTail(core.Obj{Store: "a", Key: key}, format.MaxSealed)).Val)
+	rows, _ := format.DecodeRows(val)
+	rows[len(rows)-1].Rev = int64(c.Now)
+	c.World.PutObject("a", key, world.Literal(format.Seal(key, format.EncodeRows(rows))), c.Now)
+	if report, v := c.past(until); v != core.Done || !c.HasRow(keys.Stream(id)) {
+		t.Errorf("it ends %s with the streams %v: %+v", v, c.Keys("stream/"), report)
+	}
+}
+
 // An old auditor can log a cut after a restore has fenced the chain. The cut then includes a slot that has
 // landed beside the fence, and that the new generation deletes as garbage.
 func TestALateCutOfAnEndedGenerationProvesNoSlot(t *testing.T) {

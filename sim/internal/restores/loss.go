@@ -76,11 +76,16 @@ func (c *Cluster) followLosses(change *world.Change) {
 	}
 }
 
-// changesIn returns the changes that a log object holds.
-func changesIn(o *world.Object) (changes []backup.Change) {
+// rowsIn returns the rows of a log object.
+func rowsIn(o *world.Object) []core.Row {
 	content, _ := format.Unseal(o.Key, o.Tail(o.Size())) // Restores report an object that does not decode.
 	rows, _ := format.DecodeRows(content)
-	for _, row := range rows {
+	return rows
+}
+
+// changesIn returns the changes that a log object holds.
+func changesIn(o *world.Object) (changes []backup.Change) {
+	for _, row := range rowsIn(o) {
 		if change, ok := backup.ChangeOf(row); ok {
 			changes = append(changes, change)
 		}

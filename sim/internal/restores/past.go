@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
@@ -64,6 +65,7 @@ func (c *Cluster) tryPast(manifest *world.Change, b keys.Backup) {
 	order := c.order()
 	order.Until, order.AcceptLoss = p.until, true // judgeLosses decides.
 	misdated := w.Clone()
+	c.logAgain(w)
 	switch report, v := c.restoreAlone(w, order); {
 	case report.Why == restore.Outside && report.Backup.Began <= p.until: // The oldest backup was slow.
 	case v != core.Done || report.Damaged != nil:
@@ -78,6 +80,25 @@ func (c *Cluster) tryPast(manifest *world.Change, b keys.Backup) {
 			if why := p.wrong(&w.Meta, i, c.streams[i]); why != "" {
 				c.BreakLaw(law.Acked, "%s: stream %d %s", when, p.before[i].id, why)
 			}
+		}
+	}
+}
+
+// logAgain gives the present time to the home's replica of each log object that another store has too. A flush does so
+// that repeats one which the home has missed, but seeds seldom draw that around the time of a restore.
+func (c *Cluster) logAgain(w *world.World) {
+	home := w.Bucket(c.Stores.Home(core.Standard))
+	for _, item := range listAll(w, keys.LogsPrefix) {
+		isElsewhere := func(b *world.Bucket) bool {
+			return b != home && b.Lookup(item.Key) != nil && rowsIn(b.Lookup(item.Key)) != nil
+		}
+		o := home.Lookup(item.Key)
+		if o == nil || !slices.ContainsFunc(w.Buckets(), isElsewhere) {
+			continue
+		}
+		if rows := rowsIn(o); backup.LoggedAt(rows) != 0 {
+			rows[len(rows)-1].Rev = max(rows[len(rows)-1].Rev, int64(c.Now()))
+			w.PutObject(home.Name, o.Key, world.Literal(format.Seal(o.Key, format.EncodeRows(rows))), o.Born)
 		}
 	}
 }
