@@ -167,6 +167,42 @@ func TestALossNeedsAPerson(t *testing.T) {
 	}
 }
 
+// An earlier attempt may have seen a log object that landed too late, and fenced the chain that it names. The next attempt
+// may begin with a backup of a third, which has not seen that object.
+func TestAFenceAloneIsNoSignOfALostLogObject(t *testing.T) {
+	fence := func(c *cluster, star string) {
+		c.World.PutObject("b", keys.Slot(star, 1, 0), world.Literal(format.EncodeFence(star, 1, 0)), c.Now)
+	}
+	for name, test := range map[string]struct {
+		put  func(c *cluster, id uint64)
+		lost bool
+	}{
+		"a fence": {func(c *cluster, _ uint64) { fence(c, "s") }, false},
+		"a slot above a fence": {func(c *cluster, id uint64) {
+			fence(c, "s")
+			c.putSlots("s", 1, 1, 1, 1, id)
+			c.Bucket("a").Remove(keys.Slot("s", 1, 1))
+		}, true},
+		"a slot of a fence's size": {func(c *cluster, id uint64) {
+			c.putSlots("s", 1, 0, 0, 1, id)
+			size := int(c.Land(core.List("a", keys.SlotsPrefix, "", 1)).Items[0].Size)
+			c.remove(keys.Slot("s", 1, 0))
+			c.putSlots(strings.Repeat("s", size-len(format.EncodeFence("", 1, 0))), 1, 0, 0, 1, id)
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			test.put(c, c.create("s"))
+			c.Meta = world.Meta{}
+			report, v := c.restore(Order{AcceptLoss: test.lost})
+			if v != core.Done || report.Chains != 1 || strings.Contains(strings.Join(report.Losses, "\n"), "lacks chain") != test.lost {
+				t.Fatalf("the restore ends %s with %d chains and the losses %q", v, report.Chains, report.Losses)
+			}
+			c.verify()
+		})
+	}
+}
+
 // A stream's birth comes from the clock of its star, and a create may land long after it was sent.
 func TestALostDeletionLeavesTheNameToTheStreamThatWasLoggedLater(t *testing.T) {
 	c := newCluster(t)
