@@ -54,20 +54,27 @@ func (c *Cluster) backdateSuccessors(w *world.World, lost *world.Object) {
 // logBirth changes a stream's birth in all intact objects of the change log.
 func logBirth(w *world.World, id uint64, birth core.Ms) {
 	for _, item := range listAll(w, keys.LogsPrefix) {
-		var rows []core.Row
-		eachRow(w, item.Key, func(row core.Row) { rows = append(rows, row) })
-		i := slices.IndexFunc(rows, func(row core.Row) bool { return row.Key == keys.ChangePrefix+keys.Stream(id) })
-		if i < 0 {
-			continue
-		}
-		change, _ := backup.ChangeOf(rows[i])
-		stream, _ := format.DecodeStream(change.Val) // Package law reports rows that do not decode.
-		stream.Birth = birth
-		rows[i].Val = strings.TrimSuffix(rows[i].Val, change.Val) + stream.Encode()
 		for _, bucket := range w.Buckets() {
-			if o := bucket.Lookup(item.Key); o != nil {
-				w.PutObject(bucket.Name, o.Key, world.Literal(format.Seal(o.Key, format.EncodeRows(rows))), o.Born)
-			}
+			editLog(w, bucket, item.Key, func(rows []core.Row) bool {
+				i := slices.IndexFunc(rows, func(row core.Row) bool { return row.Key == keys.ChangePrefix+keys.Stream(id) })
+				if i < 0 {
+					return false
+				}
+				change, _ := backup.ChangeOf(rows[i])
+				stream, _ := format.DecodeStream(change.Val) // Package law reports rows that do not decode.
+				stream.Birth = birth
+				rows[i].Val = strings.TrimSuffix(rows[i].Val, change.Val) + stream.Encode()
+				return true
+			})
+		}
+	}
+}
+
+// editLog replaces a bucket's replica of a log object if edit has changed its rows. A damaged replica has no rows.
+func editLog(w *world.World, bucket *world.Bucket, key string, edit func([]core.Row) (changed bool)) {
+	if o := bucket.Lookup(key); o != nil {
+		if rows := rowsIn(o); edit(rows) {
+			w.PutObject(bucket.Name, key, world.Literal(format.Seal(key, format.EncodeRows(rows))), o.Born)
 		}
 	}
 }

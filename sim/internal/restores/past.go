@@ -92,14 +92,13 @@ func (c *Cluster) logAgain(w *world.World) {
 		isElsewhere := func(b *world.Bucket) bool {
 			return b != home && b.Lookup(item.Key) != nil && rowsIn(b.Lookup(item.Key)) != nil
 		}
-		o := home.Lookup(item.Key)
-		if o == nil || !slices.ContainsFunc(w.Buckets(), isElsewhere) {
-			continue
-		}
-		if rows := rowsIn(o); backup.LoggedAt(rows) != 0 {
+		editLog(w, home, item.Key, func(rows []core.Row) bool {
+			if backup.LoggedAt(rows) == 0 || !slices.ContainsFunc(w.Buckets(), isElsewhere) {
+				return false
+			}
 			rows[len(rows)-1].Rev = max(rows[len(rows)-1].Rev, int64(c.Now()))
-			w.PutObject(home.Name, o.Key, world.Literal(format.Seal(o.Key, format.EncodeRows(rows))), o.Born)
-		}
+			return true
+		})
 	}
 }
 
