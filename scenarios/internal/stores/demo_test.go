@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
@@ -229,11 +230,14 @@ func TestDemoNamesWhatItLeaves(t *testing.T) {
 		d.mustBeAsBefore(folder)
 	})
 	run("a closed terminal", &distant{}, func(t *testing.T, d *distant) {
+		hangups := make(chan os.Signal, 1) // Under nohup, a child would otherwise ignore the signal, as this process does.
+		signal.Notify(hangups, syscall.SIGHUP)
 		c := d.command(typedBucket)
 		progress, err := c.StderrPipe()
 		if err != nil || c.Start() != nil {
 			t.Fatal("the demo does not start", err)
 		}
+		signal.Stop(hangups)
 		began := false
 		for lines := bufio.NewScanner(progress); !began && lines.Scan(); {
 			began = strings.Contains(lines.Text(), "Two auditors")
