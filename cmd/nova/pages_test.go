@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/ports"
 	"nova/internal/testkit/tier"
 )
 
@@ -122,28 +122,7 @@ func runFleet(t *testing.T, script string) string {
 }
 
 // freeAddress is for a process that listens later, or again.
-func freeAddress(t *testing.T) string { return fmt.Sprintf("127.0.0.1:%d0", freeTen(t)) }
+func freeAddress(t *testing.T) string { return fmt.Sprint("127.0.0.1:", ports.Reserve(t, 1)) }
 
-// freeTen reserves ten free ports until the test ends, and returns them without the last digit. They
-// are below those that the kernel assigns. A UDP socket keeps other callers away, in any process.
-func freeTen(t *testing.T) int {
-	t.Helper()
-search:
-	for ten := 1100 + os.Getpid()%1000; ten < 3200; ten++ {
-		reserved, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d0", ten))
-		if err != nil {
-			continue
-		}
-		t.Cleanup(func() { _ = reserved.Close() })
-		for digit := range 10 {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d%d", ten, digit))
-			if err != nil {
-				continue search
-			}
-			_ = l.Close()
-		}
-		return ten
-	}
-	t.Fatal("there are no ten free ports side by side")
-	return 0
-}
+// freeTen reserves ten free ports until the test ends, and returns them without the last digit.
+func freeTen(t *testing.T) int { return ports.Reserve(t, 10) / 10 }

@@ -1,8 +1,6 @@
 package pgtest
 
 import (
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +9,7 @@ import (
 	"time"
 
 	"nova/internal/child"
+	"nova/internal/testkit/ports"
 )
 
 // nobody is the user and group of the servers under root, as which PostgreSQL refuses to run.
@@ -34,21 +33,7 @@ func (s *Server) await(what string, holds func() bool) {
 	}
 }
 
-// freePort reserves a port for the whole test, by holding the UDP port of that number. It is below
-// those that the kernel gives out, so it stays free while the server is down.
-func (s *Server) freePort() (port string) {
-	s.await("a port is free", func() bool {
-		port = strconv.Itoa(10000 + rand.IntN(10000))
-		reserved, err := net.ListenPacket("udp", "127.0.0.1:"+port)
-		if err != nil {
-			return false
-		}
-		s.tb.Cleanup(func() { _ = reserved.Close() })
-		l, err := net.Listen("tcp", "127.0.0.1:"+port)
-		return err == nil && l.Close() == nil
-	})
-	return port
-}
+func (s *Server) freePort() string { return strconv.Itoa(ports.Reserve(s.tb, 1)) }
 
 func (s *Server) own(path string) {
 	if os.Geteuid() == 0 {

@@ -4,18 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"nova/internal/child"
 	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/ports"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -66,27 +65,7 @@ func (f *Fleet) newProcess(name string, args []string) *Process {
 	return p
 }
 
-// Ports are taken in turn, so that no test gets the port of another test's stopped process.
-var (
-	firstPort  = rand.Int64N(12_000)
-	portsTaken atomic.Int64
-)
-
-// freeAddress finds a port below the range of outgoing connections, so that none of them takes
-// the port while a process restarts.
-func (f *Fleet) freeAddress() string {
-	for try := 1; ; try++ {
-		address := fmt.Sprint("127.0.0.1:", 20_000+(firstPort+portsTaken.Add(1))%12_000)
-		l, err := net.Listen("tcp", address)
-		if err == nil {
-			must(f.tb, l.Close())
-			return address
-		}
-		if try == 100 {
-			f.tb.Fatal(err)
-		}
-	}
-}
+func (f *Fleet) freeAddress() string { return fmt.Sprint("127.0.0.1:", ports.Reserve(f.tb, 1)) }
 
 // HoldPort opens the port of a stopped server, and passes it to each of its processes as systemd does.
 func (p *Process) HoldPort() {

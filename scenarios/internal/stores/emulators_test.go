@@ -18,6 +18,7 @@ import (
 	"nova/internal/child"
 	"nova/internal/provider/azure"
 	"nova/internal/provider/google"
+	"nova/internal/testkit/ports"
 	"nova/internal/testkit/tier"
 	"nova/prod/s3store"
 )
@@ -94,12 +95,7 @@ func launch(t *testing.T, cmd *exec.Cmd) {
 	})
 }
 
-func freePort(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	must(t, l.Close())
-	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
-}
+func freePort(t *testing.T) string { return fmt.Sprint(ports.Reserve(t, 1)) }
 
 func awaitPort(t *testing.T, port string) {
 	await(t, "the server listens", func() bool {
