@@ -12,6 +12,9 @@ import (
 
 // footerSample reads some footers of a backlog that seems to fill the fetch cache, to find how much of it is
 // large chunks. A slot that cannot be read is left out of the sample: its rewrite reports any damage.
+//
+// Successive surveys sample mostly the same slots. Each footer is read by its window, so that the driver's cache of
+// footers answers all reads but the first. That cache does not serve the read of a tail.
 type footerSample struct {
 	task
 	stores []core.Store // of the chain; immutable
@@ -36,7 +39,7 @@ func (s *footerSample) run(t core.Turn, e *core.Env, backlog *plan.Backlog) bool
 		s.stores = chain.Val.Stores
 	}
 	return s.reads.Run(t, len(slots), e.Dials.FootersAbreast, func(i int, r *protocol.ReadSlot, t core.Turn) bool {
-		v := r.Step(t, e, s.stores, keys.Slot(first.Star, first.Epoch, slots[i]), format.FooterWindow{})
+		v := r.Step(t, e, s.stores, keys.Slot(first.Star, first.Epoch, slots[i].Slot), slots[i].Footer)
 		if v == core.Done && !r.Gone {
 			s.shares = append(slices.Clip(s.shares), plan.LargeShare(&e.Dials, r.Footer, r.Window))
 		}

@@ -117,7 +117,7 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 		if chunks > 1 && footer.Off < chunks*SmallChunk(d) {
 			l.Staged += footer.Off + footer.Len + StagedOverhead
 			if footer.Off >= LargeChunk(d) {
-				l.sample.add(b.Slots[i].Slot, footer.Off)
+				l.sample.add(b.Slots[i])
 			}
 		}
 	}

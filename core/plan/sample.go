@@ -18,14 +18,14 @@ const mostSamples = 16
 type slotSample struct {
 	bytes  int64
 	stride int64
-	slots  [mostSamples]uint64 // no slice, so that a Backlog can be compared
-	count  int                 // of slots
+	slots  [mostSamples]format.BatchSlot // no slice, so that a Backlog can be compared
+	count  int                           // of slots
 }
 
-func (s *slotSample) add(slot uint64, bytes int64) {
-	s.bytes += bytes
+func (s *slotSample) add(slot format.BatchSlot) {
+	s.bytes += slot.Footer.Off
 	if s.stride == 0 {
-		s.stride = bytes
+		s.stride = slot.Footer.Off
 	}
 	for int64(s.count)*s.stride < s.bytes {
 		if s.count < mostSamples {
@@ -42,7 +42,7 @@ func (s *slotSample) add(slot uint64, bytes int64) {
 
 // SlotsToSample returns the slots whose footers could show that the backlog does not fill the fetch cache after
 // all, or none. The caller gives the LargeShare of each to DiscountLargeChunks.
-func (l *Backlog) SlotsToSample(d *core.Dials) []uint64 {
+func (l *Backlog) SlotsToSample(d *core.Dials) []format.BatchSlot {
 	if !l.fillsCache(d) {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
+	"nova/core/format"
 )
 
 // However long the slots are, each entry of the sample stands for the same number of bytes.
@@ -15,7 +16,7 @@ func TestASampleIsSpreadEvenlyOverTheBytes(t *testing.T) {
 		var s slotSample
 		var ends []int64
 		for slot, bytes := range rapid.SliceOfN(rapid.Int64Range(256<<10, 64<<20), 1, 300).Draw(t, "slots") {
-			s.add(uint64(slot), bytes)
+			s.add(format.BatchSlot{Slot: uint64(slot), Footer: format.FooterWindow{Off: bytes}})
 			ends = append(ends, s.bytes)
 		}
 		n := int64(s.count)
@@ -23,8 +24,8 @@ func TestASampleIsSpreadEvenlyOverTheBytes(t *testing.T) {
 			t.Fatalf("%d entries of %d bytes stand for %d bytes", n, s.stride, s.bytes)
 		}
 		for i, slot := range s.slots[:n] {
-			if want, _ := slices.BinarySearch(ends, int64(i)*s.stride+1); slot != uint64(want) {
-				t.Fatalf("entry %d is slot %d, want %d", i, slot, want)
+			if want, _ := slices.BinarySearch(ends, int64(i)*s.stride+1); slot.Slot != uint64(want) {
+				t.Fatalf("entry %d is slot %d, want %d", i, slot.Slot, want)
 			}
 		}
 	})

@@ -28,7 +28,7 @@ func TestDrawnLoads(t *testing.T) {
 		For: []core.Ms{2 * loads.Hour}, Stars: []int{1, 1, 2}, Quota: defaultQuota / scale,
 		Streams: 120, Slots: 600, Records: 1000, Bytes: 50e6, RecordBytes: 1 << 20,
 	}
-	loads.ForEach(t, limits, []uint64{2, 53}, func(t *testing.T, load *loads.Load) {
+	loads.ForEach(t, limits, []uint64{2, 53, 1799129945006}, func(t *testing.T, load *loads.Load) {
 		synctest.Test(t, func(t *testing.T) {
 			s := runLoad(t, load, scale)
 			s.report()
