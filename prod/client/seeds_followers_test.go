@@ -118,7 +118,8 @@ func newMemoryStore(c *steptest.Case, generation uint32) memoryStore {
 }
 
 // appenderToken is the only token that a memoryStore has issued. It may create streams and append, but not read.
-var appenderToken = access.NewToken("appender")
+// Its id is "appender". Its secret is fixed, so that two runs of a seed are equal.
+const appenderToken = "nova.YXBwZW5kZXI.secret"
 
 func (memoryStore) TokenRights(context.Context, string) (front.Rights, error) {
 	all := &s2.ResourceSet{Prefix: new("")}
