@@ -14,7 +14,7 @@ import (
 // large chunks. A slot that cannot be read is left out of the sample: its rewrite reports any damage.
 //
 // Successive surveys sample mostly the same slots. Each footer is read by its window, so that the driver's cache of
-// footers answers all reads but the first. That cache does not serve the read of a tail.
+// footers can answer a later survey while it still holds that footer. That cache does not serve the read of a tail.
 type footerSample struct {
 	task
 	stores []core.Store // of the chain; immutable
