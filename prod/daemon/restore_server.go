@@ -35,10 +35,17 @@ func (r *Restored) checkForServer(c *Config, o *RestoreOptions) error {
 	if err := cmp.Or(dropRetired(m, c), c.CheckReplicas(), c.checkShards(m)); err != nil {
 		return err
 	}
-	if slices.Contains(o.Lost, m.Home()) { // The restore chooses another.
-		return nil
+	first := core.Store(c.Buckets[core.Standard][0])
+	if slices.Contains(o.Lost, first) {
+		return fmt.Errorf("--lost-bucket names %s, which is also the server's first standard bucket: remove it from --bucket and --standard-bucket", first)
 	}
-	return checkHome(m, core.Store(c.Buckets[core.Standard][0]))
+	if !slices.Contains(o.Lost, m.Home()) {
+		return checkHome(m, first)
+	}
+	if successor := r.Buckets[core.Standard][0]; successor != string(first) {
+		return fmt.Errorf("the restore makes bucket %s the home in place of %s: give it as the first --standard-bucket", successor, m.Home())
+	}
+	return nil
 }
 
 // probeForServer requires that the rows can fit, that each of a server's buckets can do what Nova needs, and that

@@ -190,6 +190,9 @@ func (s *clusterSeed) restore(logIsLost bool) {
 		if len(s.config.buckets()) > 1 && (len(s.originals) == 0 || logIsLost) {
 			o.Lost = []core.Store{oneOf[core.Store](s, "lost bucket", "a", "b")}
 			s.takeDown(string(o.Lost[0]))
+			if o.Serves && s.oneIn(2, "the server leaves it out") {
+				s.config = s.config.without(o.Lost)
+			}
 		}
 	case "rolled back":
 		s.Locked(s.rollBack)
@@ -221,6 +224,7 @@ func (s *clusterSeed) restore(logIsLost bool) {
 		"in use": state == "current" || state != "empty" && !replaces, "are running": alive && (o.RefuseAlive || replaces),
 		ErrForked.Error(): forked, "quota": s.config.EtcdQuota == 1, "held all settled": slices.Contains(o.Lost, "a") && !o.AcceptLoss,
 		"a restore would fail": logIsLost && replaces, "has written to the buckets": opposed,
+		"server's first standard bucket": o.Serves && slices.Contains(o.Lost, core.Store(s.config.Buckets[core.Standard][0])),
 	})
 	if causes != nil || o.CheckOnly {
 		defer s.unchanged()()
@@ -254,7 +258,9 @@ func (s *clusterSeed) restore(logIsLost bool) {
 	s.expect(isRestored() == (causes == nil && !o.CheckOnly), "the cluster is restored: %t", isRestored())
 	s.expect(!isRestored() || paused == (len(s.rows(keys.PausesRange())) == 1), "the pause should be restored: %t", paused)
 	if isRestored() && !logIsLost {
-		s.unjudged, s.config = false, s.config.without(o.Lost)
+		if s.unjudged = false; !o.Serves { // A server goes on with the configuration that its restore has accepted.
+			s.config = s.config.without(o.Lost)
+		}
 		s.once(s.inSession(s.readAll))
 		if o.Lost == nil && s.oneIn(3, "the generation's object is lost") {
 			s.repairGeneration()
