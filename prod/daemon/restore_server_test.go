@@ -31,7 +31,7 @@ func TestAServerNamesTheSuccessorOfALostHomeFirst(t *testing.T) {
 			var o RestoreOptions
 			o.Lost = []core.Store{"a"}
 			err := r.checkForServer(&config, &o)
-			if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			if (err == nil) != (c.refusal == "") || (err != nil && !strings.Contains(err.Error(), c.refusal)) {
 				t.Errorf("got %v, want the refusal %q", err, c.refusal)
 			}
 		})

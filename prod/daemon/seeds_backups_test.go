@@ -258,7 +258,8 @@ func (s *clusterSeed) restore(logIsLost bool) {
 	s.expect(isRestored() == (causes == nil && !o.CheckOnly), "the cluster is restored: %t", isRestored())
 	s.expect(!isRestored() || paused == (len(s.rows(keys.PausesRange())) == 1), "the pause should be restored: %t", paused)
 	if isRestored() && !logIsLost {
-		if s.unjudged = false; !o.Serves { // A server goes on with the configuration that its restore has accepted.
+		s.unjudged = false
+		if !o.Serves { // A server goes on with the configuration that its restore has accepted.
 			s.config = s.config.without(o.Lost)
 		}
 		s.once(s.inSession(s.readAll))
