@@ -99,7 +99,7 @@ func (d *Database) pageAt(ctx context.Context, rev int64, from, end string, limi
 	if err := cmp.Or(admit(ctx), d.checkDisk()); err != nil {
 		return unknown, err
 	}
-	v, err := d.views.at(rev)
+	v, err := d.views.at(rev, from)
 	if err != nil {
 		return unknown, err
 	}

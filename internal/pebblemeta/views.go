@@ -82,8 +82,9 @@ func (a *views) newest() (*view, error) {
 	return a.lend(a.current), nil
 }
 
-// at returns the view of a revision, or the newest for 0, and keeps it for further reads. The caller calls done.
-func (a *views) at(revision int64) (*view, error) {
+// at returns the view of a revision, or the newest for 0, to a reader of the rows from a key on. It keeps the view
+// for further reads. The caller calls done.
+func (a *views) at(revision int64, from string) (*view, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	v := a.current
@@ -100,7 +101,7 @@ func (a *views) at(revision int64) (*view, error) {
 			return nil, ErrNotKept
 		}
 	}
-	a.kept.Read(revision, time.Now())
+	a.kept.Read(revision, from, time.Now())
 	return a.lend(v), nil
 }
 

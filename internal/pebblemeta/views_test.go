@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"nova/core"
+	"nova/core/backup"
 )
 
 var backupTxn = append(core.ReadRevision().Txn, core.IfMissing("absent"))
@@ -26,7 +27,17 @@ func TestHowLongARevisionIsKept(t *testing.T) {
 		}, 0},
 		"a first page": {func(t *testing.T, db *Database) (core.Reply, error) { return db.Rows(t.Context(), 0, "", "", 1) }, testHistory},
 		"a later page": {func(t *testing.T, db *Database) (core.Reply, error) { return db.Rows(t.Context(), 2, "", "", 1) }, testHistory},
-		"a backup":     {func(t *testing.T, db *Database) (core.Reply, error) { return db.Txn(t.Context(), backupTxn) }, time.Hour},
+		"a backup, and another reader's page": {func(t *testing.T, db *Database) (core.Reply, error) {
+			taken, err := db.Txn(t.Context(), backupTxn)
+			check(t, err)
+			return db.Rows(t.Context(), taken.Rev, "k", "", 1)
+		}, time.Hour},
+		"a backup that has begun to read": {func(t *testing.T, db *Database) (core.Reply, error) {
+			taken, err := db.Txn(t.Context(), backupTxn)
+			check(t, err)
+			return db.Rows(t.Context(), taken.Rev, backup.FirstKey, backup.EndKey, 1)
+		}, testHistory},
+		"a backup": {func(t *testing.T, db *Database) (core.Reply, error) { return db.Txn(t.Context(), backupTxn) }, time.Hour},
 	} {
 		for _, pause := range []time.Duration{test.kept, test.kept + 1} {
 			synctest.Test(t, func(t *testing.T) {

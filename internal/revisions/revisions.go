@@ -21,42 +21,64 @@ const (
 // Kept is the set of the revisions that are kept. It is not safe for concurrent use.
 type Kept struct {
 	history time.Duration
-	until   map[int64]time.Time
+	holds   map[int64]hold
+}
+
+// hold says for how long a revision is kept. The two deadlines are apart, so that no reader shortens a backup's.
+type hold struct {
+	forReaders time.Time
+	forBackups time.Time // counts only while one is waiting
+	waiting    int       // backups that have taken the revision, and have not begun to read it
+}
+
+func (h hold) hasEnded(now time.Time) bool {
+	isAwaited := h.waiting > 0 && !now.After(h.forBackups)
+	return now.After(h.forReaders) && !isAwaited
 }
 
 // NewKept returns an empty set. A revision stays in it for history after its last use.
 func NewKept(history time.Duration) *Kept {
-	return &Kept{history: history, until: map[int64]time.Time{}}
+	return &Kept{history: history, holds: map[int64]hold{}}
 }
 
 // Name keeps the newest revision, which a page has named to its reader.
-func (k *Kept) Name(revision int64, now time.Time) { k.extend(revision, now.Add(k.history)) }
-
-// Backup keeps the revision that a backup has taken, until the backup begins to read it.
-func (k *Kept) Backup(revision int64, now time.Time) { k.extend(revision, now.Add(beforeFirstPage)) }
-
-// Read keeps a revision that a reader has asked for. It must be the newest, or kept already.
-func (k *Kept) Read(revision int64, now time.Time) {
-	k.until[revision] = now.Add(max(k.history, betweenPages))
+func (k *Kept) Name(revision int64, now time.Time) {
+	h := k.holds[revision]
+	if until := now.Add(k.history); until.After(h.forReaders) {
+		h.forReaders = until
+	}
+	k.holds[revision] = h
 }
 
-func (k *Kept) extend(revision int64, until time.Time) {
-	if until.After(k.until[revision]) {
-		k.until[revision] = until
+// Backup keeps the revision that a backup has taken, until the backup begins to read it.
+func (k *Kept) Backup(revision int64, now time.Time) {
+	h := k.holds[revision]
+	h.forBackups, h.waiting = now.Add(beforeFirstPage), h.waiting+1
+	k.holds[revision] = h
+}
+
+// Read keeps a revision of which a reader has asked for the rows from a key on. It must be the newest, or kept already.
+// Only a backup begins with backup.FirstKey at a given revision, and from then on it is a reader like any other.
+func (k *Kept) Read(revision int64, from string, now time.Time) {
+	h := k.holds[revision]
+	h.forReaders = now.Add(max(k.history, betweenPages))
+	if from == backup.FirstKey && h.waiting > 0 {
+		h.waiting--
 	}
+	k.holds[revision] = h
 }
 
 // Has reports whether a revision is kept.
 func (k *Kept) Has(revision int64) bool {
-	_, ok := k.until[revision]
+	_, ok := k.holds[revision]
 	return ok
 }
 
 // Expire drops the revisions whose time has passed, and returns them in ascending order.
 func (k *Kept) Expire(now time.Time) (dropped []int64) {
-	for revision, until := range k.until {
-		if now.After(until) {
-			delete(k.until, revision)
+	for revision, h := range k.holds {
+		if h.hasEnded(now) {
+			delete(k.holds, revision)
 			dropped = append(dropped, revision)
 		}
 	}
@@ -66,7 +88,7 @@ func (k *Kept) Expire(now time.Time) (dropped []int64) {
 
 // Oldest returns the oldest revision that is kept, or the newest one if there is none.
 func (k *Kept) Oldest(newest int64) int64 {
-	for revision := range k.until {
+	for revision := range k.holds {
 		newest = min(newest, revision)
 	}
 	return newest

@@ -15,7 +15,9 @@ import (
 func TestHowLongEachUseKeepsARevision(t *testing.T) {
 	const revision, short, long = 7, time.Second, 2 * time.Hour
 	type use func(*Kept, int64, time.Time)
-	name, read, take := (*Kept).Name, (*Kept).Read, (*Kept).Backup
+	name, take := (*Kept).Name, (*Kept).Backup
+	read := func(k *Kept, revision int64, now time.Time) { k.Read(revision, "stream/", now) }
+	begin := func(k *Kept, revision int64, now time.Time) { k.Read(revision, backup.FirstKey, now) }
 	for what, test := range map[string]struct {
 		history, kept time.Duration
 		uses          []use
@@ -25,7 +27,9 @@ func TestHowLongEachUseKeepsARevision(t *testing.T) {
 		"a later page in long history":  {long, long, []use{name, read}},
 		"a backup":                      {short, beforeFirstPage, []use{take}},
 		"a backup and another's page":   {short, beforeFirstPage, []use{take, name}},
-		"a backup that has begun":       {short, betweenPages, []use{take, read}},
+		"a backup that has begun":       {short, betweenPages, []use{take, begin}},
+		"a backup and another's read":   {short, beforeFirstPage, []use{take, name, read}},
+		"one of two backups has begun":  {short, beforeFirstPage, []use{take, take, begin, read}},
 		"a long history, then a backup": {long, long, []use{name, take}},
 	} {
 		k, now := NewKept(test.history), time.Unix(1_000_000, 0)

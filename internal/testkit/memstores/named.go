@@ -64,6 +64,6 @@ func (n *NamedRevisions) admit(revision, newest int64, from string) bool {
 	default:
 		n.OldPages++
 	}
-	n.kept.Read(revision, time.Now())
+	n.kept.Read(revision, from, time.Now())
 	return true
 }
