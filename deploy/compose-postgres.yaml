@@ -4,7 +4,7 @@ x-nova: &nova
   command: [serve, --restore, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/var/lib/nova]
   env_file: nova.env # NOVA_BUCKET, and the store's address and credentials
   environment:
-    NOVA_POSTGRES: postgres://nova@postgres/nova
+    NOVA_POSTGRES: postgres://nova@postgres/nova?sslmode=disable # It has no TLS, and only this file's containers reach it.
     NOVA_POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?set it in .env}
   networks: {default: {aliases: [nova]}}
   volumes:

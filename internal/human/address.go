@@ -2,6 +2,7 @@ package human
 
 import (
 	"fmt"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -47,4 +48,20 @@ func StarURL(text, defaultScheme string) (string, error) {
 		u.Path = ""
 	}
 	return u.String(), nil
+}
+
+// IsLoopback reports whether a host, a name or an address, is this machine by itself.
+// No name server is asked: names below localhost never leave the machine (RFC 6761).
+func IsLoopback(host string) bool {
+	host = strings.ToLower(strings.TrimSuffix(host, "."))
+	if a, err := netip.ParseAddr(host); err == nil {
+		return a.Unmap().IsLoopback()
+	}
+	return host == "localhost" || strings.HasSuffix(host, ".localhost")
+}
+
+// ReachesThisMachine reports whether a connection to a host crosses no network. That also holds for 0.0.0.0 and ::.
+func ReachesThisMachine(host string) bool {
+	a, _ := netip.ParseAddr(host) // A name is not unspecified.
+	return a.IsUnspecified() || IsLoopback(host)
 }

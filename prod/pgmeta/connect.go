@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,10 +20,9 @@ import (
 // connectTimeout is the default of connect_timeout, which applies to each host.
 const connectTimeout = 5 * time.Second
 
-// hosts returns the settings for each host. It reads the password file and the certificates, so
-// that a new connection uses those of the moment.
-func (c *Config) hosts() ([]*pgconn.Config, error) {
-	all, err := pgconn.ParseConfig(c.URL)
+// parseHosts returns the settings for each host of c.URL, or of a variant of it, by libpq's rules.
+func (c *Config) parseHosts(text string) ([]parsedHost, error) {
+	all, err := pgconn.ParseConfig(text)
 	if err != nil {
 		return nil, unparsed(parseProblem(err))
 	}
@@ -44,7 +44,7 @@ func (c *Config) hosts() ([]*pgconn.Config, error) {
 			return nil, err
 		}
 	}
-	var hosts []*pgconn.Config
+	var hosts []parsedHost
 	var host *pgconn.Config
 	for _, try := range tries {
 		if host != nil && host.Host == try.Host && host.Port == try.Port { // with TLS and without
@@ -54,7 +54,7 @@ func (c *Config) hosts() ([]*pgconn.Config, error) {
 		host = new(*all) // Copy would lose the client certificate, which pgx finds by the address of a TLSConfig.
 		host.Host, host.Port, host.TLSConfig, host.Fallbacks = try.Host, try.Port, try.TLSConfig, nil
 		host.Password = cmp.Or(password, c.passwordFor(host))
-		hosts = append(hosts, host)
+		hosts = append(hosts, parsedHost{Config: host})
 	}
 	return hosts, useAddresses(hosts, addresses)
 }
@@ -62,24 +62,41 @@ func (c *Config) hosts() ([]*pgconn.Config, error) {
 // passwordFor parses the URL again for one host. pgx searches the password file only for the first
 // host, and without the default name of the database.
 func (c *Config) passwordFor(host *pgconn.Config) string {
-	quote := strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace
-	narrowed := fmt.Sprintf("%s host='%s' port=%d dbname='%s'", c.URL, quote(host.Host), host.Port, quote(host.Database))
-	if strings.HasPrefix(c.URL, "postgres://") || strings.HasPrefix(c.URL, "postgresql://") {
-		separator := "?"
-		if strings.Contains(c.URL, "?") {
-			separator = "&"
-		}
-		narrowed = fmt.Sprintf("%s%shost=%s&port=%d&dbname=%s",
-			c.URL, separator, url.PathEscape(host.Host), host.Port, url.PathEscape(host.Database))
-	}
+	narrowed := c.urlWith("host", host.Host, "port", strconv.Itoa(int(host.Port)), "dbname", host.Database)
 	if one, err := pgconn.ParseConfig(narrowed); err == nil {
 		return one.Password
 	}
 	return host.Password
 }
 
+func (c *Config) isURL() bool {
+	return strings.HasPrefix(c.URL, "postgres://") || strings.HasPrefix(c.URL, "postgresql://")
+}
+
+// userPart matches a URL up to its host. A password may have a question mark that begins no settings.
+var userPart = regexp.MustCompile(`^\w+://[^@/]*@`)
+
+// urlWith returns c.URL with settings that replace its own: names and values in turn.
+func (c *Config) urlWith(settings ...string) string {
+	quote := strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace
+	text := c.URL
+	for i := 0; i < len(settings); i += 2 {
+		switch name, value := settings[i], settings[i+1]; {
+		case !c.isURL():
+			text += " " + name + "='" + quote(value) + "'"
+		case strings.HasSuffix(text, "?") || strings.HasSuffix(text, "&"):
+			text += name + "=" + url.PathEscape(value)
+		case strings.Contains(userPart.ReplaceAllString(text, ""), "?"):
+			text += "&" + name + "=" + url.PathEscape(value)
+		default:
+			text += "?" + name + "=" + url.PathEscape(value)
+		}
+	}
+	return text
+}
+
 // useAddresses applies hostaddr.
-func useAddresses(hosts []*pgconn.Config, list string) error {
+func useAddresses(hosts []parsedHost, list string) error {
 	if list == "" {
 		return nil
 	}
@@ -88,6 +105,7 @@ func useAddresses(hosts []*pgconn.Config, list string) error {
 		if len(addresses) != len(hosts) || net.ParseIP(addresses[i]) == nil || strings.HasPrefix(host.Host, "/") {
 			return malformed("hostaddr needs a host name for each IP address")
 		}
+		hosts[i].ip = addresses[i]
 		host.LookupFunc = func(context.Context, string) ([]string, error) { return addresses[i : i+1], nil }
 	}
 	return nil
@@ -234,7 +252,14 @@ func (c *Config) explainLogin(err error) error {
 		return refusal{fmt.Errorf("%s: close other sessions, or raise max_connections or the connection limit", cause), noneFree}
 	case code != "" && !strings.HasPrefix(code, classRestarting):
 		return refusal{fmt.Errorf("%s: check the server, and any pooler in front of it", cause), likelyOutage}
-	case strings.Contains(cause, "x509:") || strings.Contains(cause, "tls:") || strings.Contains(cause, "refused TLS"):
+	case strings.Contains(cause, withoutWeakPasswords):
+		return fmt.Errorf("%s: only a verified server gets the password in clear text or as an MD5 hash: "+
+			"give sslrootcert with the server's certificate authority, or let the server use SCRAM", cause)
+	case strings.Contains(cause, "require_auth"):
+		return fmt.Errorf("%s: check require_auth and the server's pg_hba.conf", cause)
+	case strings.Contains(cause, "refused TLS"):
+		return fmt.Errorf("%s: turn TLS on in the server, or give sslmode=disable if nobody else can read this network", cause)
+	case strings.Contains(cause, "x509:") || strings.Contains(cause, "tls:"):
 		return fmt.Errorf("%s: check sslmode, sslrootcert and the server's certificate", cause)
 	}
 	return fmt.Errorf("%w (%s)", ErrUnavailable, cause)
