@@ -22,7 +22,7 @@ var ErrLocked = errors.New("the data directory is in use")
 // into it only for the error that the next one gets.
 func Lock(dir string) (*os.File, error) {
 	name := filepath.Join(dir, lockName)
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("open lock file %s: %w", name, err)
 	}

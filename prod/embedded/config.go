@@ -104,7 +104,7 @@ func (c Config) makeVersionsDir() (string, error) {
 	if !c.Versioned {
 		return "", nil
 	}
-	return c.versionsDir(), os.MkdirAll(c.versionsDir(), 0o755)
+	return c.versionsDir(), os.MkdirAll(c.versionsDir(), 0o700)
 }
 
 // metaDir is the side-car directory. The gateway's program takes any path that

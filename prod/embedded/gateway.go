@@ -99,12 +99,15 @@ func runGateway(ctx context.Context, c Config, addr string) (*gateway, error) {
 		return nil, err
 	}
 	// The options leave SideCarDir out: it only makes posix.New print a line.
-	backend, err := posix.New(c.s3Dir(), store, posix.PosixOpts{
+	options := posix.PosixOpts{
 		VersioningDir:       versions,
 		CopyObjectThreshold: gatewayMaxCopy,
 		IOBufferSize:        gatewayBuffer,
 		ForceNoObjLockFile:  true, // the directory's lock already keeps other processes out
-	})
+	}
+	options.SetNewDirPerm(0o700)
+	options.SetNewFilePerm(0o600)
+	backend, err := posix.New(c.s3Dir(), store, options)
 	if err != nil {
 		return nil, fmt.Errorf("open S3 directory %s: %w", c.s3Dir(), err)
 	}

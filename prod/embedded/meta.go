@@ -26,7 +26,7 @@ func sideCarDir(c Config) (string, error) {
 	if !c.SideCar && xattrsWork(c.s3Dir()) {
 		return "", nil
 	}
-	if err := os.Mkdir(dir, 0o755); err != nil {
+	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", fmt.Errorf("create side-car directory %s: %w", dir, err)
 	}
 	return dir, nil

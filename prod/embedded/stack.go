@@ -56,9 +56,10 @@ func Start(ctx context.Context, c Config) (_ *Stack, err error) {
 	if err != nil {
 		home = c.Dir
 	}
-	if err := os.MkdirAll(c.s3Dir(), 0o755); err != nil {
+	if err := os.MkdirAll(c.s3Dir(), 0o700); err != nil {
 		return nil, fmt.Errorf("create data directory %s: %w", c.s3Dir(), err)
 	}
+	_ = os.Chmod(c.s3Dir(), 0o700) // Release 0.13 let all read it. Some file systems have no modes.
 	s := &Stack{Dir: c.Dir, home: home, lost: make(chan error, 1), closing: make(chan struct{})}
 	if s.lock, err = datadir.Lock(c.Dir); err != nil {
 		return nil, err

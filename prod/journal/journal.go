@@ -99,7 +99,7 @@ func Open(c Config) (*Journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open journal %s: %w", c.Dir, err)
 	}
-	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
+	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open journal %s: %w", c.Dir, err)
 	}
 	lock, err := lockDir(c.Dir)
@@ -122,7 +122,7 @@ func Open(c Config) (*Journal, error) {
 // CheckDir refuses a directory in which Open would fail. It begins no segment.
 func CheckDir(dir string) error {
 	const writable = 2 // W_OK
-	err := os.MkdirAll(dir, 0o755)
+	err := os.MkdirAll(dir, 0o700)
 	if err == nil {
 		err = syscall.Access(dir, writable)
 	}

@@ -20,7 +20,7 @@ var ErrLocked = errors.New("the journal is in use")
 // lockDir locks a directory. The lock goes when the file is closed, or when the process
 // ends, in whatever way.
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "journal.lock"), os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := os.OpenFile(filepath.Join(dir, "journal.lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -66,6 +66,9 @@ func findSegments(c Config) (f segmentFiles, serial uint64, err error) {
 		if err != nil {
 			return f, 0, err
 		}
+		if info.Mode().Perm() != 0o600 {
+			_ = os.Chmod(f.path(seq), 0o600) // Release 0.13 let all read it. Another user's segment stays as it is.
+		}
 		f.closed = append(f.closed, closedSegment{seq, info.Size()})
 	}
 	slices.SortFunc(f.closed, func(a, b closedSegment) int { return cmp.Compare(a.seq, b.seq) })
@@ -106,7 +109,7 @@ func (f *segmentFiles) begin(now core.Ms, serial uint64) error {
 		}
 		f.closed, sum = f.closed[1:], f.config.SegmentBytes
 	}
-	file, err := os.OpenFile(f.path(f.nextSeq), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	file, err := os.OpenFile(f.path(f.nextSeq), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
