@@ -14,6 +14,8 @@ FROM scratch
 COPY --from=build /out /
 # A new volume for nova serve takes its owner from this folder.
 COPY --from=build --chown=65532:65532 /data /var/lib/nova
+# Without a mount, the data then outlasts the container in an anonymous volume.
+VOLUME /var/lib/nova
 ENV PATH=/bin
 USER 65532:65532
 EXPOSE 7070 7080

@@ -100,6 +100,14 @@ func TestACorrectedManifestReachesItsPods(t *testing.T) {
 	}
 }
 
+// Docker discards changes to a volume's folder that follow its declaration.
+func TestTheImageDeclaresItsVolume(t *testing.T) {
+	_, after, declared := strings.Cut(deployFile(t, "Dockerfile"), "\nVOLUME /var/lib/nova\n")
+	if !declared || strings.Contains(after, "/var/lib/nova") {
+		t.Error("VOLUME /var/lib/nova must follow the making of that folder")
+	}
+}
+
 func TestTheDockerfileFitsTheModule(t *testing.T) {
 	tier.Processes(t)
 	file := deployFile(t, "Dockerfile")
