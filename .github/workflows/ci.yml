@@ -25,7 +25,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # The linter and make compat compare with releases.
+          fetch-depth: 0 # The linter and some tests need earlier releases.
       - uses: actions/setup-node@v5
         with:
           node-version: 20

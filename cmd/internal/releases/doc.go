@@ -1,4 +1,4 @@
-// Package releases tests that what earlier releases stored and offered still works.
+// Package releases tests that what earlier releases stored still opens.
 //
 // testdata has a data directory of each release, written by that release's own binary, and a
 // manifest of its streams. Those from release 0.4 on are of nova serve, the others are of nova dev.
@@ -8,15 +8,14 @@
 // A record is what record.Run of its release returns for the seed in its header.
 //
 // The tests open each directory, read, append, drain and verify. They restore its metastore from its
-// backups, and judge its journal and the records. The flags, routes and metrics of the last release
-// are text files in testdata, and .ci/api compares its Go API. make compat runs these checks.
+// backups, and judge its journal and the records.
 //
 // Tests build old binaries from the git history. Here release 0.1 uses its migrated directory. In scenarios/soak,
 // a loaded fleet of the last release is upgraded in each push. make soak rolls one of each release from 0.2 on
 // forward, back and forward.
 //
-// For a new release, name its commit in internal/testkit/novabin and .ci/api, add it to servedReleases, add the
+// For a new release, name its commit in internal/testkit/novabin, add it to servedReleases, add the
 // one before it to TestRollingUpgrade, and run:
 //
-//	go test ./cmd/internal/releases -run 'TestWriteFixtures/(COMMIT|interfaces)' -write-fixtures
+//	go test ./cmd/internal/releases -run TestWriteFixtures/COMMIT -write-fixtures
 package releases

@@ -37,7 +37,6 @@ func TestWriteFixtures(t *testing.T) {
 		})
 	}
 	t.Run(withHold, writeHold)
-	t.Run("interfaces", writeInterfaces)
 	t.Run(release0, func(t *testing.T) {
 		dir, m := writeDirectory(t, release0)
 		must(t, os.RemoveAll(filepath.Join(dir, "journal"))) // Only release 0 replays its journals.

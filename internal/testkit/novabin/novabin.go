@@ -99,8 +99,7 @@ func Release(tb testing.TB, commit string) Binary {
 	return Binary(exe)
 }
 
-// sourceOf unpacks a commit where .ci/api does. Go's build cache goes by the path, and so compiles
-// a release once for both.
+// sourceOf unpacks a commit in a fixed place, because Go's build cache goes by the path.
 func sourceOf(tb testing.TB, cache, commit string) string {
 	tb.Helper()
 	source := filepath.Join(cache, "nova", "source-"+commit)
