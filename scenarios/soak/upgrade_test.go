@@ -18,7 +18,7 @@ func TestRollingUpgrade(t *testing.T) {
 	tier.Soak(t)
 	t.Run(novabin.Format1, func(t *testing.T) { rollAndSwitch(t, novabin.Format1, "format 3: upgrade nova", true) })
 	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3", true) })
-	for _, release := range []string{novabin.Format3, novabin.Postgres, novabin.Directory, novabin.Guard, novabin.Undo, novabin.Tenants, novabin.Workers, novabin.Exec} {
+	for _, release := range []string{novabin.Format3, novabin.Postgres, novabin.Directory, novabin.Guard, novabin.Undo, novabin.Tenants, novabin.Workers, novabin.Exec, novabin.OwnBucket} {
 		t.Run(release, func(t *testing.T) { rollAndSwitch(t, release, "", true) })
 	}
 }

@@ -26,6 +26,7 @@ type manifest struct {
 	Issued   []issuedToken
 	Incident string // the name of the incident file among the objects, if there is one
 	HeldAt   string `json:",omitempty"` // the --at of an unfinished recovery, if there is one
+	Handled  int    `json:",omitempty"` // the records of the first stream that a worker has handled, if one has run
 }
 
 // issuedToken is a token that was issued through the API.

@@ -32,12 +32,13 @@ const (
 	release9  = novabin.Workers
 	release10 = novabin.Exec
 	release11 = novabin.OwnBucket
+	release12 = novabin.Pebble
 )
 
 // The releases whose fixtures are of nova serve. Those from the second on also have one on PostgreSQL, and those
 // from the third on one without a bucket.
 var (
-	servedReleases    = []string{release3, release4, release5, release6, release7, release8, release9, release10, release11}
+	servedReleases    = []string{release3, release4, release5, release6, release7, release8, release9, release10, release11, release12}
 	postgresReleases  = servedReleases[1:]
 	directoryReleases = servedReleases[2:]
 )

@@ -5,6 +5,7 @@
 // Releases from 0.5 on also wrote a cluster on PostgreSQL, and from 0.6 on one without a bucket. That of
 // release 0.7 has a backup copy, and an incident file, for which the release ran with one bug.
 // Release 0.8 also left a deleted stream that only the hold of an unfinished recovery keeps.
+// The directories of release 0.13 have Pebble as their metastore, and a worker's file of positions.
 // A record is what record.Run of its release returns for the seed in its header.
 //
 // The tests open each directory, read, append, drain and verify. They restore its metastore from its

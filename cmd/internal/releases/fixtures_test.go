@@ -70,6 +70,9 @@ func testFixture(t *testing.T, nova novabin.Binary, name string) {
 	if m.Incident != "" {
 		d.checkIncident(m.Incident)
 	}
+	if m.Handled > 0 {
+		d.checkWorkerContinues(m, dir)
+	}
 	for _, s := range m.Streams {
 		batch := client.Batch{Records: []client.Record{client.Text("today")}, Match: client.At(s.end()), Token: new("stranger")}
 		if _, err := d.open(s).Append(t.Context(), batch); !errors.As(err, new(*client.Fenced)) {

@@ -109,6 +109,9 @@ func writeDirectory(t *testing.T, release string) (string, *manifest) {
 		must(t, w.child.End(syscall.SIGTERM)) // The first fences may be swept by now.
 		w.dev = start(nova)
 	}
+	if commit == release12 {
+		w.workOn(logs, dir)
+	}
 	for _, s := range active {
 		w.append(s, "absorbed")
 	}

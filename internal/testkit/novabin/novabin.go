@@ -49,8 +49,11 @@ const Exec = "667a9859"
 // OwnBucket is the commit of the release that introduced one rule for the bucket of a start. It has format 3.
 const OwnBucket = "95cb9b7d"
 
+// Pebble is the commit of the release that introduced Pebble as a metastore. It has format 3.
+const Pebble = "5fd3d2ac"
+
 // Latest is the commit of the last release.
-const Latest = OwnBucket
+const Latest = Pebble
 
 // current is the working tree's executable in Go's cache, once a test has built it.
 var current struct {
@@ -127,7 +130,7 @@ func moduleRoot(tb testing.TB) string {
 func runTool(tb testing.TB, dir, tool string, args ...string) string {
 	tb.Helper()
 	cmd := exec.CommandContext(tb.Context(), tool, args...)
-	cmd.Dir = dir
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0") // as releases are built
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		tb.Fatalf("%s: %v\n%s", cmd, err, out)
