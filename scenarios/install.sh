@@ -33,8 +33,8 @@ git -c advice.detachedHead=false clone -q "file://$repository" "$dir/clone"
 make -C "$dir/clone" install PREFIX="$dir/prefix"
 if [[ -z ${DIST:-} ]]; then
 	DIST=$dir/dist
-	# With these two settings the packages that are compiled already can be used.
-	CGO_ENABLED=$(go env CGO_ENABLED) TRIMPATH=$(go env GOFLAGS | grep -qe -trimpath && echo true || echo false) make -C "$dir/clone" dist DIST="$DIST" PLATFORMS="$os/$arch"
+	# With this setting the packages that are compiled already can be used.
+	TRIMPATH=$(go env GOFLAGS | grep -qe -trimpath && echo true || echo false) make -C "$dir/clone" dist DIST="$DIST" PLATFORMS="$os/$arch"
 fi
 rm -rf "$dir/clone"
 (cd "$DIST" && if command -v sha256sum >/dev/null; then sha256sum -c SHA256SUMS; else shasum -a 256 -c SHA256SUMS; fi)

@@ -80,7 +80,9 @@ func TestSeedsAreOneUnderTheRaceDetector(t *testing.T) {
 		first[seed] = logOf(t, uint64(seed))
 	}
 	raced := filepath.Join(t.TempDir(), "raced.test")
-	if out, err := exec.Command("go", "test", "-race", "-c", "-o", raced, ".").CombinedOutput(); err != nil {
+	build := exec.Command("go", "test", "-race", "-c", "-o", raced, ".")
+	build.Env = append(os.Environ(), "CGO_ENABLED=1")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build with the race detector: %v\n%s", err, out)
 	}
 	sameElsewhere(t, first[:], raced, "2")

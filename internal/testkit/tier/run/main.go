@@ -92,6 +92,9 @@ func (f filter) run(flags []string) error {
 func (f filter) goTest(r *report, args []string) error {
 	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), tier.Variable+"="+f.tier), os.Stderr
+	if f.race {
+		cmd.Env = append(cmd.Env, "CGO_ENABLED=1") // The detector needs it.
+	}
 	events, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
