@@ -25,7 +25,7 @@ func (e *Etcd) EndLeases(ctx context.Context, prefix string, now core.Ms) error 
 	for _, lease := range all.Leases {
 		switch err := endLease(ctx, client, lease.ID, prefix, now); {
 		case errors.Is(err, rpctypes.ErrNoSpace):
-			e.errors.log.Warn("etcd is full, so a pause may last longer than it was meant to: nova status shows it")
+			e.errors.log.Warn("etcd is full, so a pause or the audit log may last longer than it was meant to: nova status shows a pause")
 		case err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound):
 			return fmt.Errorf("end a lease of the previous process: %w", err)
 		}

@@ -138,8 +138,11 @@ func (s *operatorSeed) start(bucket objects, server Server) error {
 	if s.embedded && s.star == nil {
 		s.meta.ReplaceLeases(func(row core.Row) core.Ms {
 			granted := core.Ms(pauseLasts.Milliseconds())
-			if left := leases.Left(row, granted, 0); left > granted || (left > 0 && row.Key != keys.Pause(keys.Reap)) {
-				s.Errorf("only a pause may outlast a restart, and no clock prolongs it: %s gets %d ms", row.Key, left)
+			auditor, _, notInLog := keys.ParseDiary(row.Key)
+			isAuditLog := notInLog == nil && !strings.HasPrefix(auditor, "member.") && !strings.HasPrefix(auditor, "usage.")
+			outlasts := isAuditLog || row.Key == keys.Pause(keys.Reap)
+			if left := leases.Left(row, granted, 0); left > granted || (left > 0) != outlasts {
+				s.Errorf("only a pause and the audit log outlast a restart, and no clock prolongs it: %s gets %d ms", row.Key, left)
 			}
 			return leases.Left(row, granted, daemon.WallClock())
 		})

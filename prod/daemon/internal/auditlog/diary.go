@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/leases"
 	"nova/internal/sizes"
 	"nova/prod/exec"
 	"nova/prod/internal/streak"
@@ -28,7 +29,7 @@ import (
 type Diary struct {
 	auditor string
 	Process string       // as the auditor registers: another name each time
-	meta    exec.Session // its lease outlives the auditor by diaryLife
+	meta    exec.Session // its lease outlives the auditor by leases.AuditLogLife
 	pause   time.Duration
 	now     func() core.Ms
 	While   core.Ms // how long a failure says that its marker stands, unseen
@@ -56,8 +57,6 @@ type Diary struct {
 }
 
 const (
-	// diaryLife is how long a diary can be read after its auditor has ended.
-	diaryLife = 48 * core.Ms(3_600_000)
 	// mostDeleted is how many keys one entry names. The others are counted.
 	mostDeleted = 1000
 	// pageBytes is about the size at which a page is full, before it is compressed.
@@ -76,7 +75,7 @@ type deletedKey struct {
 
 // New begins the diary of an auditor, or goes on with it.
 func New(db exec.Database, dials *core.Dials, now func() core.Ms, auditor string, log *slog.Logger) (*Diary, error) {
-	meta, err := db.Session(diaryLife, slog.New(slog.DiscardHandler))
+	meta, err := db.Session(leases.AuditLogLife, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}
@@ -262,7 +261,7 @@ func (d *Diary) turnPage(ctx context.Context, now core.Ms) bool {
 			if err != nil || page == 0 {
 				continue
 			}
-			if entries, err := decodePage[[]Deletions](r.Val); err == nil && len(entries) > 0 && entries[0].At > last {
+			if entries, err := leases.DecodePage[[]Deletions](r.Val); err == nil && len(entries) > 0 && entries[0].At > last {
 				last, d.page = entries[0].At, page
 			}
 		}
@@ -273,7 +272,7 @@ func (d *Diary) turnPage(ctx context.Context, now core.Ms) bool {
 	return true
 }
 
-// Close writes what is left. The pages stay for diaryLife.
+// Close writes what is left. The pages stay for leases.AuditLogLife.
 func (d *Diary) Close(ctx context.Context) {
 	d.write(ctx)
 	d.Drop()

@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/leases"
 	"nova/internal/testkit/tier"
 )
 
@@ -95,7 +96,7 @@ func TestADiaryIsBounded(t *testing.T) {
 		if _, page, _ := keys.ParseDiary(key); page == 0 {
 			continue
 		}
-		entries, err := decodePage[[]Deletions](val)
+		entries, err := leases.DecodePage[[]Deletions](val)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -105,5 +106,29 @@ func TestADiaryIsBounded(t *testing.T) {
 	}
 	if !found || bytes > keys.DiaryPages*2*pageBytes {
 		t.Errorf("%d bytes; the last deletion is there: %v", bytes, found)
+	}
+}
+
+// A server with its own metastore decides at each start how long the pages are to stay.
+func TestPagesOutlastRestartsForTwoDays(t *testing.T) {
+	n, now := &notebook{map[string]string{}}, core.Ms(0)
+	d := &Diary{auditor: "serve", meta: n, now: func() core.Ms { return now }, log: slog.New(slog.DiscardHandler)}
+	for _, now = range []core.Ms{hour - 1000, hour} {
+		d.changed, d.deleted = true, []deletedKey{{keys.Reap, "data/b/x"}}
+		d.write(t.Context())
+	}
+	if len(n.rows) != 2 {
+		t.Fatalf("there are %d pages, want the first and one of deletions", len(n.rows))
+	}
+	for key, val := range n.rows {
+		for start, want := range map[core.Ms]core.Ms{0: 2 * day, hour: 2 * day, hour + day: day, hour + 2*day: 0, 9 * day: 0} {
+			if left := leases.Left(core.Row{Version: core.Version{Key: key}, Val: val}, leases.AuditLogLife, start); left != want {
+				t.Errorf("a start at %d keeps %s for %d ms, want %d", start, key, left, want)
+			}
+		}
+	}
+	report := core.Row{Version: core.Version{Key: keys.Diary("usage.serve", 1)}, Val: `[{"at_ms":1}]`}
+	if left := leases.Left(report, day, hour); left != 0 {
+		t.Errorf("a start keeps a report of usage for %d ms", left)
 	}
 }

@@ -6,11 +6,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/leases"
 	"nova/prod/daemon/internal/scan"
 	"nova/prod/exec"
 )
@@ -110,22 +110,11 @@ func encodePage(v any) string {
 	return b.String()
 }
 
-// mostPage bounds what is read of a page.
-const mostPage = 16 << 20
-
-func decodePage[T any](val string) (v T, err error) {
-	text, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader([]byte(val))), mostPage))
-	if err == nil {
-		err = json.Unmarshal(text, &v)
-	}
-	return v, err
-}
-
 // Works reads the first page of every diary.
 func Works(ctx context.Context, meta exec.Database) (all []Work, err error) {
 	err = diaries(ctx, meta, func(_ string, page int, val string) {
 		if page == 0 {
-			if w, err := decodePage[Work](val); err == nil {
+			if w, err := leases.DecodePage[Work](val); err == nil {
 				all = append(all, w)
 			}
 		}
@@ -141,7 +130,7 @@ func Deleted(ctx context.Context, meta exec.Database, since core.Ms) (all []Dele
 		if page == 0 {
 			return
 		}
-		entries, err := decodePage[[]Deletions](val)
+		entries, err := leases.DecodePage[[]Deletions](val)
 		if err != nil {
 			return // of another version: it goes by itself
 		}

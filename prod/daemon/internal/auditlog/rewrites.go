@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/leases"
 )
 
 const hour, day = core.Ms(3_600_000), 24 * core.Ms(3_600_000)
@@ -91,7 +92,7 @@ func (d *Diary) inheritRewrites(ctx context.Context) {
 	if err != nil || len(page.Rows) == 0 {
 		return
 	}
-	earlier, err := decodePage[Work](page.Rows[0].Val)
+	earlier, err := leases.DecodePage[Work](page.Rows[0].Val)
 	if err != nil || earlier.Process == d.Process {
 		return
 	}

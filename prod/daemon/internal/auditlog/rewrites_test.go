@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/leases"
 )
 
 // Auditor a restarts every seven hours. Auditor b ends after the first day.
@@ -34,7 +35,7 @@ func TestTheRewritesOfADayOutliveRestarts(t *testing.T) {
 	}
 	var works []Work
 	for _, name := range []string{"a", "b"} {
-		work, err := decodePage[Work](book.rows[keys.Diary(name, 0)])
+		work, err := leases.DecodePage[Work](book.rows[keys.Diary(name, 0)])
 		if err != nil || len(work.Rewrites) != 24 {
 			t.Errorf("the page of %s has %d hours: %v", name, len(work.Rewrites), err)
 		}

@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/leases"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 )
@@ -247,7 +248,7 @@ func TestSeedsOfBacklogs(t *testing.T) {
 				want = Growth{Rising: true, Grown: 6 * slope, For: 180_000, Behind: true}
 			}
 			d.write(c.Context())
-			work, _ := decodePage[Work](book.rows[keys.Diary("a", 0)]) // There may be none.
+			work, _ := leases.DecodePage[Work](book.rows[keys.Diary("a", 0)]) // There may be none.
 			if got := work.Duties["retention"].Growth; got != want || d.IsBehind() != want.Behind {
 				c.Fatalf("the growth is %+v, want %+v; behind: %t", got, want, d.IsBehind())
 			}
