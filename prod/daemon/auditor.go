@@ -197,7 +197,8 @@ func newStaging(cfg *AuditorConfig, log *slog.Logger) *exec.Staging {
 // Done is closed when the auditor has ended; Err then says why.
 func (a *Auditor) Done() <-chan struct{} { return a.done }
 
-var errStopped = errors.New("the auditor was stopped")
+// errStopped is a cancellation, so that the requests that it ends do not count as failures of a store.
+var errStopped = fmt.Errorf("the auditor was stopped: %w", context.Canceled)
 
 // Err is why the auditor ended; call it once Done is closed.
 func (a *Auditor) Err() error {
