@@ -46,6 +46,23 @@ func numberFlag(name, usage string) *uint64 {
 	return n
 }
 
+// singleValue refuses a second value, which would silently replace the first.
+type singleValue struct {
+	flag.Value
+	given *string
+}
+
+func (v *singleValue) Set(text string) error {
+	if v.given != nil && *v.given != text {
+		return errors.New("it is given more than once, but takes only one value")
+	}
+	v.given = &text
+	return v.Value.Set(text)
+}
+
+// String is also called on the zero value.
+func (*singleValue) String() string { return "" }
+
 // What the flags ask for: the run of the first seed, and the number of seeds.
 var (
 	chosen      sim.Config
@@ -54,6 +71,10 @@ var (
 
 // TestMain lets -seed, -seeds and -runs select TestSeed alone, unless -run selects something else.
 func TestMain(m *testing.M) {
+	for _, name := range []string{"seed", "seeds", "runs", "effects", "plan"} {
+		f := flag.Lookup(name)
+		f.Value = &singleValue{Value: f.Value}
+	}
 	flag.Parse()
 	if err := readFlags(); err != nil {
 		fmt.Println(err)

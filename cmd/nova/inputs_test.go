@@ -116,6 +116,10 @@ func (u terminal) values() {
 		u.prints("new\n", "stream read s --since", since)
 	}
 	u.does("", 2, "--since is empty", "stream read s --since=")
+	u.does("", 2, `"0" is no time`, "stream read s --since 0")
+	u.does("", 0, "--since is 2200-01-01T00:00:00.000Z, which is in the future", "stream read s --since 2200-01-01")
+	u.does("", 0, `"infinite"`, "stream set s --max-age infinite")
+	u.does("", 0, `"age":31536000`, "stream set s --max-age 1y")
 	u.does("", 0, "", "stream trim s 1")
 	u.prints("new\n", "stream read s --last 1")
 	u.does("", 0, "0 records, sequence numbers from 3, the next is 3", "stream append s")

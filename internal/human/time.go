@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // Direction says which way a duration without a sign counts from now.
@@ -47,7 +48,8 @@ func relativeTime(s string, now time.Time, toward Direction) (time.Time, bool) {
 		s, toward = rest, Future
 	}
 	d, err := ParseDuration(s)
-	return now.Add(d.Abs() * time.Duration(toward)), err == nil
+	hasUnit := strings.ContainsFunc(s, unicode.IsLetter) // Elsewhere, a bare 0 means the beginning of time.
+	return now.Add(d.Abs() * time.Duration(toward)), err == nil && hasUnit
 }
 
 // unixTime tells the unit by the number of digits, which works from 2001 to 2286.

@@ -5,10 +5,12 @@ package simrun
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
 	"nova/faults"
+	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/clients"
 )
@@ -33,7 +35,7 @@ func (o *Options) Config(seed uint64) (sim.Config, error) {
 		return c, fmt.Errorf("--effects %d: give how many, up to %d, or 0 to let the seed choose", o.Effects, MostEffects)
 	}
 	if o.Plan != "" {
-		p, err := faults.Parse(strings.ReplaceAll(o.Plan, ",", " "))
+		p, err := faults.Parse(strings.ReplaceAll(planRate.ReplaceAllStringFunc(o.Plan, plainRate), ",", " "))
 		if err != nil {
 			return c, fmt.Errorf("--plan: %w", err)
 		}
@@ -50,6 +52,18 @@ func (o *Options) Config(seed uint64) (sim.Config, error) {
 	}
 	c.At = at
 	return c, nil
+}
+
+// planRate matches a rate in a plan. A comma before a digit belongs to it, because no kind begins with a digit.
+var planRate = regexp.MustCompile(`=\d[\w.]*(,\d[\w.]*)*`)
+
+// plainRate reads a rate as other numbers are read. It leaves a wrong one for faults.Parse to refuse.
+func plainRate(text string) string {
+	n, err := human.ParseUint(text[1:])
+	if err != nil {
+		return strings.ReplaceAll(text, ",", "'") // in one piece
+	}
+	return "=" + strconv.FormatUint(n, 10)
 }
 
 // Flags returns the flags that give a seed this run. A blank precedes each.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/big"
 	"net"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,6 +21,8 @@ import (
 type tolerant struct {
 	pflag.Value
 	rewrite func(string) (string, error)
+	last    *string // nil until the flag is set
+	differs bool    // it was set to different values
 }
 
 func (v *tolerant) Set(text string) error {
@@ -29,6 +30,8 @@ func (v *tolerant) Set(text string) error {
 	if err != nil {
 		return err
 	}
+	v.differs = v.differs || (v.last != nil && *v.last != text)
+	v.last = &text
 	if err = v.Value.Set(text); errors.As(err, new(*strconv.NumError)) {
 		return errors.New("the number is negative or too large")
 	}
@@ -38,16 +41,17 @@ func (v *tolerant) Set(text string) error {
 // tolerate gives every flag of a command tree the parser of package human for its kind.
 func tolerate(c *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
-		if _, done := f.Value.(*tolerant); done || rewriterOf(f) == nil {
+		if _, done := f.Value.(*tolerant); done {
 			return
 		}
-		f.Value = &tolerant{f.Value, rewriterOf(f)}
+		f.Value = &tolerant{Value: f.Value, rewrite: rewriterOf(f)}
 		if f.DefValue == "0s" || f.DefValue == "[]" { // Help leaves these out only for pflag's own types.
 			f.DefValue = ""
 		}
 	}
 	c.Flags().VisitAll(wrap)
 	c.PersistentFlags().VisitAll(wrap)
+	refuseRepeated(c)
 	for _, sub := range c.Commands() {
 		tolerate(sub)
 	}
@@ -69,19 +73,22 @@ func TrimLineEnd(s string) (string, error) {
 	if trimmed == s {
 		return s, nil
 	}
-	if _, err := os.Lstat(s); err == nil {
+	if exists(s) {
 		return s, fmt.Errorf("%q ends with a line end, and a file or directory has that name: remove the line end, and rename that if it is the one that is meant", s)
 	}
 	return trimmed, nil
 }
 
-// rewriterOf tells a flag's kind by its type and name. It returns nil for a value that is taken as it is.
+// rewriterOf tells a flag's kind by its type and name.
 func rewriterOf(f *pflag.Flag) func(string) (string, error) {
 	switch kind := strings.TrimRight(f.Value.Type(), "0123456789"); {
 	case slices.Contains(keywordFlags, f.Name):
 		return func(s string) (string, error) { return strings.ToLower(human.Clean(s)), nil }
 	case kind == "duration":
 		return func(s string) (string, error) {
+			if f.Name == "max-age" && strings.EqualFold(human.Clean(s), "infinite") { // as nova stream show prints it
+				return "0s", nil
+			}
 			d, err := human.ParseDuration(s)
 			return d.String(), err
 		}
@@ -89,7 +96,7 @@ func rewriterOf(f *pflag.Flag) func(string) (string, error) {
 		return rewriteBytes
 	case kind == "int" || kind == "uint" || kind == "float":
 		return func(s string) (string, error) {
-			return rewriteNumber(s, kind != "float", strings.Contains(f.Name, "-mib"))
+			return rewriteNumber(s, kind != "float", mostMiB(f.Name))
 		}
 	case kind == "bool":
 		return rewriteBool
@@ -112,15 +119,32 @@ func rewriterOf(f *pflag.Flag) func(string) (string, error) {
 			}
 			return strings.Trim(comma.ReplaceAllString(strings.TrimSpace(s), ","), ","), nil
 		}
+	case pathFlag.MatchString(f.Name):
+		return rewritePath
 	case (kind == "string" || kind == "stringArray") && !slices.Contains(nameFlags, f.Name):
 		return TrimLineEnd
 	}
-	return nil
+	return func(s string) (string, error) { return s, nil }
 }
 
 var comma = regexp.MustCompile(`\s*[,\n][\s,]*`)
 
-func rewriteNumber(s string, whole, isMiB bool) (string, error) {
+// mostMiB is the largest value of a flag in MiB, and 0 for another flag. A larger one was probably meant as bytes.
+func mostMiB(flag string) int64 {
+	const tib = 1 << 20
+	switch {
+	case !strings.Contains(flag, "-mib"):
+		return 0
+	case flag == "postgres-quota-mib" || flag == "staging-mib" || flag == "journal-max-mib": // Large disks have several TiB.
+		return 16*tib - 1
+	case flag == "etcd-quota-mib":
+		return tib
+	}
+	return tib - 1
+}
+
+func rewriteNumber(s string, whole bool, mostMiB int64) (string, error) {
+	isMiB := mostMiB > 0
 	parse, decimals := human.ParseNumber, 18
 	if whole {
 		parse, decimals = human.ParseInteger, 0
@@ -134,6 +158,9 @@ func rewriteNumber(s string, whole, isMiB bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if isMiB && n.Cmp(big.NewRat(mostMiB, 1)) > 0 {
+		return "", fmt.Errorf("%s MiB is too large, since the limit is %d: if you mean bytes, give a unit, as in 8GiB or 8589934592B", n.FloatString(0), mostMiB)
+	}
 	return n.FloatString(decimals), nil
 }
 
@@ -142,7 +169,7 @@ func rewriteBytes(s string) (string, error) {
 	if mib, hasUnit := human.ParseMiB(s); hasUnit && strings.ContainsAny(s, "Bb") { // 2k stays 2000.
 		return mib.Mul(mib, big.NewRat(1<<20, 1)).FloatString(0), nil
 	}
-	return rewriteNumber(s, true, false)
+	return rewriteNumber(s, true, 0)
 }
 
 // endpointURL makes a URL of an S3 endpoint's address. Only on loopback can it guess the scheme.

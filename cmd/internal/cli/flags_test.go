@@ -15,6 +15,9 @@ func TestEveryFlagGetsTheParserOfItsKind(t *testing.T) {
 		"rate=0.25": "0.25", "json=Yes\r": "true", "json=maybe": "true or false", "name= a, b ": " a, b ", "may=read, append,": "[read,append]",
 		"size=2KiB": "2048", "size=2k": "2000", "size=0.5 MB": "524288", "s3=9000": "http://127.0.0.1:9000", "s3=localhost:9000/": "http://localhost:9000", "s3=minio:9000": "begin it with https://",
 		"etcd=http://a:1/, b:2": "[http://a:1,b:2]", "s3-listen=7": "127.0.0.1:7", "s3-listen=http://a:1/": "a:1",
+		"memory-mib=1073741824": "give a unit", "memory-mib=1073741824B": "1024", "memory-mib=1TiB": "too large",
+		"etcd-quota-mib=8589934592": "give a unit", "etcd-quota-mib=1TiB": "1048576", "staging-mib=4TiB": "4194304", "staging-mib=16777216": "give a unit",
+		"max-age=Infinite": "0s", "for=infinite": "is no duration",
 		"name=data\r\n": "data", "prefix=a\n": "a\n", "class= Express\r": "express", "may=Read,\nAPPEND": "[read,append]",
 	} {
 		root, sub := &cobra.Command{}, &cobra.Command{Use: "sub", Run: func(*cobra.Command, []string) {}}
@@ -23,6 +26,9 @@ func TestEveryFlagGetsTheParserOfItsKind(t *testing.T) {
 		f := sub.Flags()
 		f.Uint64("limit", 0, "")
 		f.Int64("memory-mib", 0, "")
+		f.Int64("etcd-quota-mib", 0, "")
+		f.Int64("staging-mib", 0, "")
+		f.Duration("max-age", 1, "")
 		f.Int("size", 0, "")
 		f.String("s3", "", "")
 		f.Float64("rate", 0, "")
