@@ -57,9 +57,6 @@ func (h *handler) issueToken(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if warning := ask.Scope.Warning(); warning != "" {
-		w.Header().Add(s2.WarningHeader, warning)
-	}
 	return h.answerJSON(w, r, http.StatusCreated, s2.IssuedToken{AccessToken: token})
 }
 

@@ -75,6 +75,9 @@ type ResourceSet struct {
 	Prefix *string `json:"prefix,omitzero"`
 }
 
+// isSome reports whether the set has some names, but not all.
+func (s *ResourceSet) isSome() bool { return s != nil && *cmp.Or(s.Exact, s.Prefix, new("")) != "" }
+
 // check refuses a set that is ambiguous, or whose text no name can match.
 func (s *ResourceSet) check(field string, checkName func(string) error) error {
 	if s == nil {
@@ -112,6 +115,18 @@ func (s Scope) Allowed() []Op {
 		g.Stream.choose([]Op{OpGetStreamConfig, OpCheckTail, OpRead, OpStreamMetrics}, []Op{OpAppend, OpTrim, OpFence}))
 	slices.Sort(ops)
 	return slices.Compact(ops)
+}
+
+// WholeBasinOps returns the operations that change all streams of a basin, or all its new ones. A token
+// that is limited to some streams cannot use them, even if its scope names them.
+func WholeBasinOps() []Op { return []Op{OpDeleteBasin, OpReconfigureBasin} }
+
+// Usable is Allowed, without the operations that the scope's limit to some streams rules out.
+func (s Scope) Usable() []Op {
+	if !s.Streams.isSome() {
+		return s.Allowed()
+	}
+	return slices.DeleteFunc(s.Allowed(), func(op Op) bool { return slices.Contains(WholeBasinOps(), op) })
 }
 
 // TokenInfo describes an access token, or asks for one.

@@ -3,7 +3,6 @@ package s2
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // Describe names the set for people. kind is "basin", "stream" or "token".
@@ -23,7 +22,7 @@ func (s *ResourceSet) isAll() bool { return s != nil && s.Prefix != nil && *s.Pr
 
 // Changes describes everything that the holder of a scope can change, in phrases that follow "It can".
 func (s Scope) Changes() (phrases []string) {
-	allowed := s.Allowed()
+	allowed := s.Usable()
 	add := func(phrase string, anyOf ...Op) bool {
 		has := slices.ContainsFunc(anyOf, func(op Op) bool { return slices.Contains(allowed, op) })
 		if has {
@@ -48,20 +47,4 @@ func (s Scope) Changes() (phrases []string) {
 	add("issue "+tokens+", with no more rights than its own", OpIssueToken)
 	add("revoke "+tokens+", whichever basins and streams they are for", OpRevokeToken)
 	return phrases
-}
-
-// Warning names the operations that reach beyond the streams to which a scope seems to be limited.
-// It is "" if there are none.
-func (s Scope) Warning() string {
-	var wide []string
-	for _, op := range s.Allowed() {
-		if slices.Contains([]Op{OpCreateBasin, OpReconfigureBasin, OpDeleteBasin, OpBasinMetrics}, op) {
-			wide = append(wide, string(op))
-		}
-	}
-	if wide == nil || s.Streams == nil || s.Streams.isAll() {
-		return ""
-	}
-	return "the token's limit to some streams does not apply to " + strings.Join(wide, ", ") +
-		": an operation on a basin covers all of its streams"
 }

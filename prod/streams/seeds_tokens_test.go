@@ -22,7 +22,13 @@ type modelToken struct {
 
 func (t *modelToken) allows(basin, stream string, op s2.Op) bool {
 	within := func(name, prefix string) bool { return name == "" || strings.HasPrefix(name, prefix) }
-	return t == nil || op != t.lacks && within(basin, t.basins) && within(stream, t.streams)
+	if t == nil {
+		return true
+	}
+	if op == s2.OpDeleteBasin || op == s2.OpReconfigureBasin {
+		return op != t.lacks && within(basin, t.basins) && t.streams == ""
+	}
+	return op != t.lacks && within(basin, t.basins) && within(stream, t.streams)
 }
 
 func (s *seed) issue() {

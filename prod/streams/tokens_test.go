@@ -109,6 +109,23 @@ func (s *secured) issue(id, fields string) string {
 
 const everyResource = `"basins":{"prefix":""},"streams":{"prefix":""},"access_tokens":{"prefix":""}`
 
+func TestATokenForSomeStreamsLeavesTheirBasinAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSecured(t)
+		s.expect(s.admin, "PUT /streams/of-another-tenant", "", 201, "")
+		const ops = `"basins":{"exact":"test-basin"},"access_tokens":{"prefix":""},"op_groups":{"account":{"write":true}}`
+		acme := s.issue("acme", `"scope":{"streams":{"prefix":"acme/"},`+ops+`}`)
+		const cause, shorter = "limited to some streams", `{"default_stream_config":{"retention_policy":{"age":1}}}`
+		s.expect(acme, "DELETE /basins/test-basin", "", 403, cause)
+		s.expect(acme, "PATCH /basins/test-basin", shorter, 403, cause)
+		s.expect(acme, "PUT /basins/test-basin", `{"config":`+shorter+`}`, 403, cause)
+		s.expect(acme, "POST /access-tokens", `{"id":"wider","scope":{`+ops+`}}`, 403, "more than it holds")
+		s.expect(acme, "POST /access-tokens", `{"id":"narrower","scope":{"streams":{"prefix":"acme/a"},`+ops+`}}`, 201, "")
+		s.expect(s.admin, "GET /streams/of-another-tenant", "", 200, "")
+		s.expect(s.issue("of-basin", `"scope":{`+ops+`}`), "DELETE /basins/test-basin", "", 202, "")
+	})
+}
+
 func TestEveryRouteWithEveryScope(t *testing.T) {
 	tier.Long(t)
 	synctest.Test(t, testEveryRouteWithEveryScope)
@@ -203,11 +220,19 @@ func testEveryRouteWithEveryScope(t *testing.T) {
 			within := regexp.MustCompile("^(|" + pattern + ")$")
 			try(narrowed(field, set), false, func(i int) bool {
 				r := requests[i]
+				ofWholeBasin := strings.Contains(r.ops, "reconfigure-basin") || r.ops == "delete-basin"
+				hasSomeStreams := field == "streams" && set != `null` && set != `{"exact":""}`
+				if ofWholeBasin && hasSomeStreams {
+					return false
+				}
 				return within.MatchString(map[string]string{"basins": r.basin, "streams": r.stream, "access_tokens": r.id}[field])
 			})
 		}
 	}
-	try(narrowed("streams", `{"prefix":"t/"}`), true, func(i int) bool { return !strings.Contains(requests[i].request, "bucket=") })
+	try(narrowed("streams", `{"prefix":"t/"}`), true, func(i int) bool {
+		r := requests[i]
+		return !strings.Contains(r.request, "bucket=") && !strings.Contains(r.ops, "reconfigure-basin") && r.ops != "delete-basin"
+	})
 	for _, r := range requests {
 		s.expect("", r.request, r.body, 401, "")
 		s.expect(access.NewToken("1"), r.request, r.body, 401, "")

@@ -56,11 +56,19 @@ func isSubset(inner, outer *s2.ResourceSet) bool {
 	return strings.HasPrefix(*cmp.Or(inner.Exact, inner.Prefix), *outer.Prefix)
 }
 
+// isSomeStreams reports whether a set is neither empty nor whole. A token with such a set may not delete or configure a basin.
+func isSomeStreams(set *s2.ResourceSet) bool {
+	return !isSubset(set, nil) && !isSubset(withPrefix(""), set)
+}
+
 func (c credential) holds(s s2.Scope) bool {
 	if c.limits == nil {
 		return true
 	}
 	own, ops := c.limits.Scope, opsOf(c.limits.Scope)
+	if isSomeStreams(own.Streams) && !isSomeStreams(s.Streams) {
+		ops = slices.DeleteFunc(ops, func(op s2.Op) bool { return op == s2.OpDeleteBasin || op == s2.OpReconfigureBasin })
+	}
 	return isSubset(s.Basins, own.Basins) && isSubset(s.Streams, own.Streams) && isSubset(s.AccessTokens, own.AccessTokens) &&
 		!slices.ContainsFunc(opsOf(s), func(op s2.Op) bool { return !slices.Contains(ops, op) })
 }

@@ -34,6 +34,9 @@ func (s Set) covers(other Set) bool {
 	return other == Set{} || other == s || s.IsPrefix && strings.HasPrefix(other.Name, s.Name)
 }
 
+// isSome reports whether the set has some names, but not all.
+func (s Set) isSome() bool { return s.Name != "" }
+
 // Ops is a set of operations, one bit each. It is never stored.
 type Ops uint64
 
@@ -84,9 +87,16 @@ func RightsOf(t s2.TokenInfo) Rights {
 	return r
 }
 
-// covers reports whether g has one of the wanted operations on all the wanted resources.
+var wholeBasinOps = OpsOf(s2.WholeBasinOps()...)
+
+// covers reports whether g has one of the wanted operations on all the wanted resources. A grant that is
+// limited to some streams can only pass wholeBasinOps on to another such grant, where they have no effect either.
 func (g Grant) covers(want Grant) bool {
-	return g.Ops&want.Ops != 0 && g.Basins.covers(want.Basins) && g.Streams.covers(want.Streams) && g.Tokens.covers(want.Tokens)
+	ops := g.Ops & want.Ops
+	if g.Streams.isSome() && !want.Streams.isSome() {
+		ops &^= wholeBasinOps
+	}
+	return ops != 0 && g.Basins.covers(want.Basins) && g.Streams.covers(want.Streams) && g.Tokens.covers(want.Tokens)
 }
 
 // Holds reports whether one of the wanted operations is allowed on all the wanted resources.
@@ -129,6 +139,9 @@ func (r Rights) CheckToken(id string, op s2.Op) error {
 func (r Rights) denied(op s2.Op, resource string) error {
 	if r.Holds(Grant{Ops: OpsOf(op)}) {
 		return s2.Errorf(s2.CodePermissionDenied, "%q is outside the token's scope for the operation %s", resource, op)
+	}
+	if slices.ContainsFunc(r.Grants, func(g Grant) bool { return g.Ops&OpsOf(op) != 0 }) {
+		return s2.Errorf(s2.CodePermissionDenied, "the token is limited to some streams, and %s acts on a whole basin: use a token without that limit", op)
 	}
 	return s2.Errorf(s2.CodePermissionDenied, "the token does not allow the operation %s (in a tokens file: %s)", op, fileRightFor(op))
 }
