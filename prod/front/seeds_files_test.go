@@ -3,6 +3,7 @@ package front_test
 import (
 	"crypto/x509"
 	"log/slog"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
@@ -29,9 +30,24 @@ func afterEdit(files ...file) {
 	synctest.Wait()
 }
 
-// An operator edits the file of tokens, and makes mistakes. The last version without one holds, and a mistake is reported.
+// tokenLine is a line of a tokens file, as it was made.
+type tokenLine struct {
+	secret, text string
+	right        front.Right
+}
+
+// tokensVersion is a version of a tokens file.
+type tokensVersion struct {
+	text  string
+	lines []tokenLine // that are not deleted, with or without a mistake
+	wrong int         // of those lines
+}
+
+// An operator adds and deletes lines of the file of tokens, and makes mistakes. The last version without one holds, and a
+// mistake is reported. But it delays the revocation of another token only by ten seconds.
 func TestSeedsOfTheTokensFile(t *testing.T) {
-	f := newFile(t, "tokens")
+	const revokes = "an invalid file revokes a token"
+	f, coverage := newFile(t, "tokens"), steptest.Cover(t, revokes)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := &seed{Case: c}
 		f.write()
@@ -44,31 +60,73 @@ func TestSeedsOfTheTokensFile(t *testing.T) {
 			synctest.Wait()
 		}
 		secrets, holds := []string{"", access.NewToken("t")}, map[string]front.Right{}
-		for range 6 {
-			next, lines, broken := map[string]front.Right{}, "", false
-			for range c.Below("lines", 3) {
-				right := s.drawRight()
-				secret, line, wrong := s.drawLine(right)
-				secrets, next[secret], lines, broken = append(secrets, secret), right, lines+line, broken || wrong
-			}
-			f.write(lines)
-			if s.rarely("missing") {
-				s.must(os.Remove(f.path))
-				broken = true
-			}
-			afterEdit(f)
-			if !broken {
-				holds = next
-			}
-			c.Locked(func() { err = reported })
-			if watched && broken != (err != nil) {
-				c.Fatalf("the report is %v for\n%s", err, lines)
-			}
+		checkTokens := func() {
 			for _, secret := range secrets {
 				s.checkToken(tokens, secret, holds[secret])
 			}
 		}
+		var version tokensVersion
+		for range 8 {
+			version = s.editTokens(version.lines)
+			f.write(version.text)
+			missing := s.rarely("missing")
+			if missing {
+				s.must(os.Remove(f.path))
+			}
+			afterEdit(f)
+			broken, named := missing || version.wrong > 0, map[string]front.Right{}
+			for _, line := range version.lines {
+				named[line.secret] = line.right
+				if !slices.Contains(secrets, line.secret) {
+					secrets = append(secrets, line.secret)
+				}
+			}
+			if !broken {
+				holds = named
+			}
+			c.Locked(func() { err = reported })
+			if watched && broken != (err != nil) {
+				c.Fatalf("the report is %v for\n%s", err, version.text)
+			}
+			checkTokens()
+			if s.rarely("the next edit follows at once") {
+				continue
+			}
+			time.Sleep(10 * time.Second)
+			synctest.Wait()
+			hasValidToken, before := !missing && version.wrong < len(version.lines), len(holds)
+			maps.DeleteFunc(holds, func(secret string, _ front.Right) bool { return hasValidToken && named[secret].May == nil })
+			coverage.Event(c, revokes, len(holds) < before)
+			checkTokens()
+		}
 	}))
+}
+
+// editTokens draws the next version of a file with some lines.
+func (s *seed) editTokens(lines []tokenLine) (next tokensVersion) {
+	for range s.Below("new lines", 3) {
+		right := s.drawRight()
+		secret, text, err := front.NewToken(right)
+		s.must(err)
+		lines = append(lines, tokenLine{secret, string(text), right})
+	}
+	hasMistakes := s.either("mistakes")
+	for _, line := range lines {
+		if s.rarely("deleted") {
+			next.text += steptest.Pick(s.Case, "leaves", "", "#"+line.text)
+			continue
+		}
+		edit := steptest.Pick(s.Case, "edit", [][2]string{{"{", "{"}, {"{", "# a comment\n\n{"}, {"}", "}, # a comment"}, {`"n"`, "\"\xe4\""}}...)
+		if hasMistakes && s.either("a mistake") {
+			next.wrong++
+			edit = steptest.Pick(s.Case, "mistake", [][2]string{
+				{"}", ""}, {"}", "} {}"}, {`"basin":"`, `"basin":"?`}, {`"sha256":"`, `"sha256":"x`}, {`"sha256":"`, `"sha256":"00`},
+				{"}", `,"may":[]}`}, {`["`, `["un`}, {`"prefix":"`, "\"prefix\":\"\xe4"}, {`"prefix"`, `"prefx"`}, {`"n"`, `"n`},
+			}...)
+		}
+		next.text, next.lines = next.text+strings.Replace(line.text, edit[0], edit[1], 1), append(next.lines, line)
+	}
+	return next
 }
 
 func (s *seed) drawRight() front.Right {
@@ -76,20 +134,6 @@ func (s *seed) drawRight() front.Right {
 		Name: "n", Basin: steptest.Pick(s.Case, "basin", basin, "*", "other-basin"), Prefix: steptest.Pick(s.Case, "prefix", "", "a", "b"),
 		May: []front.Operation{steptest.Pick(s.Case, "may", front.MayRead, front.MayAppend, front.MayManage)},
 	}
-}
-
-func (s *seed) drawLine(right front.Right) (secret, line string, wrong bool) {
-	secret, text, err := front.NewToken(right)
-	s.must(err)
-	edit := steptest.Pick(s.Case, "edit", [][2]string{{"{", "{"}, {"{", "# a comment\n\n{"}, {"}", "}, # a comment"}, {`"n"`, "\"\xe4\""}}...)
-	wrong = s.Below("a mistake", 3) == 2
-	if wrong {
-		edit = steptest.Pick(s.Case, "mistake", [][2]string{
-			{"}", ""}, {"}", "} {}"}, {`"basin":"`, `"basin":"?`}, {`"sha256":"`, `"sha256":"x`}, {`"sha256":"`, `"sha256":"00`},
-			{"}", `,"may":[]}`}, {`["`, `["un`}, {`"prefix":"`, "\"prefix\":\"\xe4"}, {`"prefix"`, `"prefx"`},
-		}...)
-	}
-	return secret, strings.Replace(string(text), edit[0], edit[1], 1), wrong
 }
 
 func (s *seed) checkToken(tokens *front.Tokens, secret string, has front.Right) {

@@ -1,7 +1,6 @@
 package front
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -9,18 +8,10 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
-	"slices"
-	"strings"
-	"unicode/utf8"
 
-	"nova/internal/human"
-	"nova/internal/linefile"
-	"nova/internal/reload"
 	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
@@ -91,14 +82,10 @@ type Tokens struct {
 	file *changing[tokenFile]
 }
 
-type tokenFile struct {
-	rights map[string]Rights // by the token's hash
-	digest string
-}
-
-// ReadTokens reads a file of tokens. If it cannot be read later, what it said last holds on.
+// ReadTokens reads a file of tokens. If it cannot be used later, what it said last holds on, except for the
+// tokens that were deleted from it.
 func ReadTokens(path string, log *slog.Logger) (*Tokens, error) {
-	file, err := newChanging(log, func() (tokenFile, error) { return readTokens(path) }, path)
+	file, err := newChanging(log, func() (tokenFile, error) { return readTokens(path, log) }, path)
 	return &Tokens{file}, err
 }
 
@@ -112,59 +99,6 @@ func (t *Tokens) Digest() string {
 		return "no file"
 	}
 	return t.file.get().digest
-}
-
-func readTokens(path string) (tokenFile, error) {
-	rights, err := ReadRights(path)
-	all := map[string]Rights{}
-	var lines []string
-	for _, r := range rights {
-		earlier := all[r.SHA256]
-		all[r.SHA256] = Rights{Grants: append(earlier.Grants, r.grant()), Name: cmp.Or(earlier.Name, r.Name, "sha256:"+r.SHA256[:8])}
-		for _, operation := range r.May {
-			lines = append(lines, fmt.Sprintf("%s %q %q %s\n", r.SHA256, r.Basin, r.Prefix, operation))
-		}
-	}
-	slices.Sort(lines)
-	return tokenFile{all, fmt.Sprintf("%s, digest %.8s", human.Count(int64(len(all)), "token"), hash(strings.Join(slices.Compact(lines), "")))}, err
-}
-
-// ReadRights returns the lines of a file of tokens.
-func ReadRights(path string) (all []Right, _ error) {
-	text, err := reload.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	for lines := linefile.NewReader(bytes.NewReader(text), linefile.Options{}); ; {
-		line, err := lines.Next()
-		if errors.Is(err, io.EOF) {
-			return all, nil
-		}
-		if err == nil && line[0] != '#' {
-			var r Right
-			r, err = parseRight(line)
-			all = append(all, r)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("line %d of %s: %w", lines.Number(), path, err)
-		}
-	}
-}
-
-func parseRight(line []byte) (r Right, err error) {
-	d := json.NewDecoder(bytes.NewReader(line))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&r); err != nil {
-		return r, fmt.Errorf(`it must be one object like {"name":"…","sha256":"…","basin":"*","prefix":"","may":["read"]}: %w`, s2.ExplainType(err))
-	}
-	if rest := bytes.TrimLeft(line[d.InputOffset():], " \t,"); len(rest) > 0 && rest[0] != '#' {
-		return r, errors.New("text follows the object: put each object on a line of its own, and # before a comment")
-	}
-	if !utf8.Valid(line) && strings.ContainsRune(r.Prefix, utf8.RuneError) {
-		return r, errors.New("the prefix is not UTF-8: save the file as UTF-8")
-	}
-	r.SHA256 = strings.ToLower(r.SHA256)
-	return r, r.check()
 }
 
 // rights returns what a token of the file allows.
