@@ -95,7 +95,8 @@ func (f *Files) problems(host string) (all []string) {
 		if err := f.errors[flag]; errors.As(err, new(reload.Problem)) {
 			all = append(all, fmt.Sprintf("on %s, %.500s", host, err))
 		} else if err != nil {
-			all = append(all, fmt.Sprintf("a process on %s cannot use its --%s, and keeps the file's previous contents until it is corrected: %.400s", host, flag, err))
+			except := map[string]string{"tokens": ", except for deleted tokens,"}[flag]
+			all = append(all, fmt.Sprintf("a process on %s cannot use its --%s, and keeps the file's previous contents%s until it is corrected: %.400s", host, flag, except, err))
 		}
 	}
 	return all
