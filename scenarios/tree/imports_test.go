@@ -99,7 +99,7 @@ var layers = []layer{
 	{folder: "sim/...", may: []string{"internal/failures", "internal/human", "internal/newcluster", "core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "prod/internal/start", pure: true},
 	{folder: "prod/internal/tenant", pure: true, may: []string{"core"}},
-	{folder: "prod/pgmeta", may: []string{"core", "internal/remedy", "internal/sizes", "internal/wait", "prod/exec"}, tests: []string{"internal/testkit/pgtest", "internal/testkit/steptest"}, foreign: []string{"github.com/jackc/pgx"}},
+	{folder: "prod/pgmeta", may: []string{"core", "internal/human", "internal/remedy", "internal/sizes", "internal/wait", "prod/exec"}, tests: []string{"internal/testkit/certtest", "internal/testkit/pgtest", "internal/testkit/steptest"}, foreign: []string{"github.com/jackc/pgservicefile", "github.com/jackc/pgx"}},
 	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "internal/datadir", "internal/format0", "internal/leases", "internal/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/shipped", "internal/sizes", "internal/vfs", "internal/wait", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/testkit/backlog", "internal/testkit/steptest", "internal/testkit/memfs", "internal/testkit/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
