@@ -1,7 +1,8 @@
 // Requests to the public API. The token and the keys travel in headers only.
 
 let token = "";
-const keys = new Map(); // by basin/stream; they last until the page is left
+// keys has { text, wrong } by basin/stream, until the page is left. A key is wrong once it has failed to decrypt a record.
+const keys = new Map();
 
 // ApiError is a refusal. Its status is 0 if there was no whole answer.
 class ApiError extends Error {
@@ -34,11 +35,20 @@ const recordsPath = at => `streams/${encodeURIComponent(at.stream)}/records`;
 
 function streamHeaders(at) {
   const key = keys.get(keyName(at));
-  return { "S2-Basin": at.basin, "S2-Format": "base64", ...(key && { "S2-Encryption-Key": key }) };
+  return { "S2-Basin": at.basin, "S2-Format": "base64", ...(key && { "S2-Encryption-Key": key.text }) };
 }
 
 async function fetchTail(at, signal) {
   return (await requestJSON(recordsPath(at) + "/tail", {}, { headers: { "S2-Basin": at.basin }, signal })).tail;
+}
+
+// hasWrongKey reports whether the stream's key is known not to fit its records. A read need not have met any, so this
+// also appends no lines, which makes the server test the key against the last record.
+async function hasWrongKey(at) {
+  const key = keys.get(keyName(at));
+  if (!key) return false;
+  const headers = { "S2-Basin": at.basin, "S2-Encryption-Key": key.text, "Content-Type": "text/plain" };
+  return key.wrong || "warning" in await requestJSON(recordsPath(at), {}, { method: "POST", headers });
 }
 
 // appendRecord appends a body, which is given in base64, and returns the acknowledgement.

@@ -9,7 +9,6 @@ let reading = new AbortController();
 let shown = []; // consecutive records; draw makes rows of them
 let tail = null; // the stream's next sequence number, if it is known
 let atStart = false; // no record precedes those shown
-let wrongKey = false;
 let drawing = 0; // the animation frame that was requested
 
 const following = () => place.seq_num === undefined && place.timestamp === undefined;
@@ -58,7 +57,7 @@ function take(event) {
 async function showStream() {
   reading.abort();
   const { signal } = reading = new AbortController();
-  [shown, tail, atStart, wrongKey, scrolledUp] = [[], null, false, false, false];
+  [shown, tail, atStart, scrolledUp] = [[], null, false, false];
   draw();
   document.querySelector("main").hidden = !place.stream;
   byId("welcome").hidden = !!place.stream;
@@ -71,7 +70,7 @@ async function showStream() {
     await (following() ? follow(place, signal) : readPage(place, signal));
   } catch (error) {
     if (signal.aborted) return;
-    wrongKey = error.body?.code === "decryption_failed";
+    if (error.body?.code === "decryption_failed") keys.get(keyName(place)).wrong = true;
     say(byId("reading"), explained(error));
   }
 }
@@ -156,7 +155,7 @@ byId("unlock").onsubmit = event => {
   event.preventDefault();
   const key = byId("key").value.trim();
   if (!/^[A-Za-z0-9+/]{43}=$/.test(key)) return say(byId("reading"), new Error("a key is 32 bytes in base64: 44 characters, of which the last is ="));
-  keys.set(keyName(place), key);
+  keys.set(keyName(place), { text: key, wrong: false });
   byId("key").value = "";
   showStream();
 };
@@ -184,16 +183,20 @@ byId("append").onsubmit = async event => {
   if (body.readOnly) return;
   const where = () => keyName(at) === keyName(place) ? "" : " to " + keyName(at);
   body.readOnly = true;
+  let sent = false;
   try {
-    // The server would accept the key, and the stream would then need two.
-    if (wrongKey) throw new Error("this key does not decrypt the stream: enter the right one first");
+    const record = typedBody(), key = keys.get(keyName(at));
     say(status, "Appending…");
-    const ack = await appendRecord(at, typedBody());
+    // The server would accept a wrong key, and the stream would then need two.
+    if (await hasWrongKey(at)) throw new Error("this key does not decrypt the stream: enter the right one first");
+    if (key !== keys.get(keyName(at))) throw new Error("the key has changed meanwhile: send the record again");
+    sent = true;
+    const ack = await appendRecord(at, record);
     body.value = "";
     say(status, `Appended record ${ack.start.seq_num}${where()}.`);
     if (!where()) take({ records: [], tail: ack.tail });
   } catch (error) {
-    const undecided = error.temporary && error.status !== 429 && error.body.code !== "hot_server";
+    const undecided = sent && error.temporary && error.status !== 429 && error.body.code !== "hot_server";
     const outcome = undecided ? `The record may have been appended${where()}; look before you send it again` : `Not appended${where()}`;
     say(status, new Error(`${outcome}: ${explained(error).message}`));
   } finally {
