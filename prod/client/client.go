@@ -47,8 +47,8 @@ type Option func(*Client)
 // Token sends a token with each request.
 func Token(token string) Option { return func(c *Client) { c.token = token } }
 
-// OnWarning calls warn with each warning in a star's answers, such as that a key is ignored, and if a
-// read cannot check its position after a restore. Calls may be concurrent, and repeat a warning.
+// OnWarning calls warn with each warning in a star's answers, such as that the last record has another key,
+// and if a read cannot check its position after a restore. Calls may be concurrent, and repeat a warning.
 func OnWarning(warn func(text string)) Option { return func(c *Client) { c.warn = warn } }
 
 // UndoHeader is Nova's own. A request that has it gets it back with two numbers of milliseconds: the
@@ -131,6 +131,7 @@ type request struct {
 	upload       io.Reader // instead of body, for a single attempt
 	repeatable   bool      // doing it twice is like doing it once
 	conditional  bool      // it expects a sequence number, so a star refuses to do it twice
+	noKey        bool      // see Stream.WithoutKey
 	want         success
 	onHeader     func(http.Header) // is told of each answer, also of a refusal; or nil
 	only         *int64            // the index of the star that must answer; nil: the one whose turn it is
@@ -170,7 +171,7 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	for i := 0; i < len(r.fields); i += 2 {
 		req.Header.Set(r.fields[i], r.fields[i+1])
 	}
-	c.addKey(req.Header, r.path)
+	c.addKey(req.Header, r)
 	if r.basin != "" {
 		req.Header.Set("S2-Basin", r.basin)
 	}

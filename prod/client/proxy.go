@@ -213,7 +213,7 @@ func (w *Writer) transmit() (err error) {
 		return err
 	}
 	w.stallsBefore = route.stalls.Load()
-	r := &request{method: "POST", path: w.s.path() + "/records", basin: w.s.basin, fields: []string{"Content-Type", s2.Session.ContentType()}, want: frames}
+	r := &request{method: "POST", path: w.s.path() + "/records", basin: w.s.basin, noKey: w.s.noKey, fields: []string{"Content-Type", s2.Session.ContentType()}, want: frames}
 	w.stalled, err = w.session(r)
 	w.s.c.leaveAfter(w.ctx, r, err)
 	if errors.Is(err, errNoEnd) {

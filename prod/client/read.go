@@ -167,7 +167,7 @@ func (r *reader) confirmEnd(ctx context.Context) error {
 	ask := r.ask
 	ask.Count, ask.Wait = new(uint64(1)), new(time.Duration(0))
 	_, body, err := r.s.c.attempt(ctx, &request{
-		method: "GET", path: r.s.path() + "/records", query: ask.Query(), basin: r.s.basin,
+		method: "GET", path: r.s.path() + "/records", query: ask.Query(), basin: r.s.basin, noKey: r.s.noKey,
 		fields: []string{"If-Match", cmp.Or(r.id, "*")}, want: success{field: "records"},
 	})
 	var batch struct {
@@ -229,7 +229,7 @@ func (r *reader) session(ctx context.Context) error {
 	var generation string
 	ask, compares := r.nextAsk()
 	r.sent = &request{
-		method: "GET", path: r.s.path() + "/records", query: ask.Query(), basin: r.s.basin,
+		method: "GET", path: r.s.path() + "/records", query: ask.Query(), basin: r.s.basin, noKey: r.s.noKey,
 		fields: []string{"Content-Type", s2.Session.ContentType(), "If-Match", cmp.Or(r.id, "*")}, want: frames,
 		onHeader: func(h http.Header) { generation = h.Get(s2.GenerationHeader) },
 	}

@@ -18,7 +18,7 @@ type batchReader struct {
 func (b batchReader) read(ctx context.Context, from, count uint64) (_ s2.ReadBatch, star int64, _ error) {
 	ask := s2.Read{From: s2.FromSeqNum, Start: from, Count: &count}
 	r := &request{
-		method: "GET", path: b.s.path() + "/records", query: ask.Query(), basin: b.s.basin, want: success{media: s2.Protobuf},
+		method: "GET", path: b.s.path() + "/records", query: ask.Query(), basin: b.s.basin, noKey: b.s.noKey, want: success{media: s2.Protobuf},
 		fields: append([]string{"Accept", s2.Protobuf.ContentType()}, b.conditions...), only: b.star,
 	}
 	_, body, err := b.s.c.attempt(ctx, r)

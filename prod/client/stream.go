@@ -41,6 +41,7 @@ var ErrUndecided = errors.New("it is not known whether the records are in the st
 type Stream struct {
 	c           *Client
 	basin, name string
+	noKey       bool // see WithoutKey
 }
 
 // Stream names a stream.
@@ -132,7 +133,7 @@ func (s *Stream) Delete(ctx context.Context) error {
 // last record: see OnWarning.
 func (s *Stream) AppendNothing(ctx context.Context) (s2.Position, error) {
 	var ack s2.LinesAck
-	r := &request{method: "POST", path: s.path() + "/records", basin: s.basin, repeatable: true, fields: []string{"Content-Type", s2.Text.ContentType()}, want: hasTail}
+	r := &request{method: "POST", path: s.path() + "/records", basin: s.basin, noKey: s.noKey, repeatable: true, fields: []string{"Content-Type", s2.Text.ContentType()}, want: hasTail}
 	_, err := s.c.call(ctx, r, nil, &ack)
 	return ack.Tail, err
 }
@@ -220,7 +221,7 @@ func (s *Stream) append(ctx context.Context, in *s2.AppendInput, repeatable bool
 func (s *Stream) appendRequest(in *s2.AppendInput) *request {
 	proto := s2.Protobuf.ContentType()
 	r := &request{
-		method: "POST", path: s.path() + "/records", basin: s.basin, body: in.EncodeProto(), conditional: in.MatchSeqNum != nil,
+		method: "POST", path: s.path() + "/records", basin: s.basin, noKey: s.noKey, body: in.EncodeProto(), conditional: in.MatchSeqNum != nil,
 		fields: []string{"Content-Type", proto, "Accept", proto}, want: success{media: s2.Protobuf},
 	}
 	if in.Skip > 0 {

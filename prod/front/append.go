@@ -93,6 +93,8 @@ func (h *handler) appender(r *http.Request, q *request, s openStream) (Appender,
 	a := s.Appender(r.Context())
 	if encryption != nil {
 		a = encryptingAppender{a, encryption}
+	} else if q.HasKey {
+		a = commandsOnlyAppender{a}
 	}
 	a = &auditedAppender{h.countAppends(q.At, a), h, r, q.rights, q.At}
 	if q.rights.Tenant != nil {

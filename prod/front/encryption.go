@@ -39,6 +39,17 @@ func (a encryptingAppender) Add(ctx context.Context, batch *s2.AppendInput) (Pro
 	return a.next.Add(ctx, stored)
 }
 
+// commandsOnlyAppender is the appender of a plain stream, for a request that has a key.
+type commandsOnlyAppender struct{ next Appender }
+
+// Add refuses a batch with data records.
+func (a commandsOnlyAppender) Add(ctx context.Context, batch *s2.AppendInput) (Promise, error) {
+	if err := s2.CheckKeyForPlain(batch); err != nil {
+		return nil, err
+	}
+	return a.next.Add(ctx, batch)
+}
+
 // decrypt turns a stored record into its plaintext. If that fails, the read ends: with an error,
 // unless the record lies beyond its bounds anyway.
 func (d *reading) decrypt(r *s2.SequencedRecord) (ok bool, _ error) {

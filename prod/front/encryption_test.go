@@ -47,7 +47,6 @@ func TestEveryEncodingNeedsTheKey(t *testing.T) {
 			with := func(key string) []string { return append([]string{s2.EncryptionKeyHeader, key}, u.fields...) }
 			s.does(u.method, u.path("s"), u.body, 400, "aes-256-gcm", u.fields...)
 			s.does(u.method, u.path("s"), u.body, 400, "aes-256-gcm", with("a2V5")...)
-			s.does(u.method, u.path("plain"), u.body, 200, "", with("not base64")...)
 			for _, key := range []string{" ", strings.Repeat("A", 45), strings.Repeat("A", 10_000)} {
 				s.does(u.method, u.path("plain"), u.body, 400, "bad_header", with(key)...)
 			}
@@ -56,6 +55,7 @@ func TestEveryEncodingNeedsTheKey(t *testing.T) {
 				appended++
 				continue
 			}
+			s.does(u.method, u.path("plain"), "", 200, "open", with("not base64")...)
 			s.does(u.method, u.path("s"), "", 400, "decryption_failed", with(otherKey[1])...)
 			answer := s.send(u.method, u.path("s"), "", with(ownKey[1])...)
 			got, err := io.ReadAll(answer.Body)
@@ -74,6 +74,63 @@ func TestEveryEncodingNeedsTheKey(t *testing.T) {
 	if err != nil || next != uint64(appended) {
 		t.Errorf("the service has plaintext at %d: %v", next, err)
 	}
+}
+
+const notEncrypted = "the stream is not encrypted"
+
+func TestAPlainStreamRefusesDataWithAKey(t *testing.T) {
+	t.Parallel()
+	leader := creatingOnUse(t, front.Config{})
+	leader.creates("plain")
+	const records, fence = "/streams/plain/records", `{"headers":[["","fence"]],"body":"token"}`
+	for _, s := range []*server{leader, forwardingTo(t, leader)} {
+		for name, u := range everyUse(t) {
+			if u.method != "POST" {
+				continue
+			}
+			status := 400
+			if name == "append-session" { // It is accepted before its first batch, and its last frame has the refusal.
+				status = 200
+			}
+			s.does(u.method, u.path("plain"), u.body, status, notEncrypted, slices.Concat(u.fields, ownKey)...)
+			s.does(u.method, u.path("new"), u.body, 400, notEncrypted, slices.Concat(u.fields, ownKey)...)
+		}
+		s.does("POST", records, `{"records":[`+fence+`,{"body":"x"}]}`, 400, "bad_header", ownKey...)
+		s.does("POST", records, `{"records":[{}]}`, 400, notEncrypted, s2.EncryptionKeyHeader, "not base64")
+		for _, lines := range []string{"", strings.Repeat("a long first line", 10_000)} {
+			s.does("POST", "/streams/new/records", lines, 400, notEncrypted, append([]string{"Content-Type", "text/plain"}, ownKey...)...)
+		}
+		for name, protocol := range protocols {
+			if got := s.session(protocol, "POST", "new/records", ownKey...).answer.StatusCode; got != 400 {
+				t.Errorf("%s: a session that has sent nothing yet gets status %d", name, got)
+			}
+		}
+	}
+	leader.does("GET", "/streams/new", "", 404, "stream_not_found")
+	leader.does("GET", records+"/tail", "", 200, `"seq_num":0,`)
+
+	const trim = `{"headers":[["","trim"]],"body":"\u0000\u0000\u0000\u0000\u0000\u0000\u0000\u0000"}`
+	for _, stream := range []string{"plain", "new"} {
+		leader.does("POST", "/streams/"+stream+"/records", `{"records":[`+fence+`,`+trim+`]}`, 200, `"end":{"seq_num":2`, ownKey...)
+	}
+	leader.does("GET", "/streams/read/records?seq_num=0", "", 416, "tail", ownKey...)
+	leader.does("GET", "/streams/read", "", 200, "")
+}
+
+func TestAPutKeepsTheCipherUnlessItIsNull(t *testing.T) {
+	t.Parallel()
+	s := serve(t, front.Config{})
+	const path = "/basins/" + basin
+	s.does("PUT", path, `{"config":{"stream_cipher":"aes-256-gcm"}}`, 200, "")
+	for _, body := range []string{"", `{}`, `{"config":null}`, `{"config":{"create_stream_on_append":true}}`} {
+		s.does("PUT", path, body, 200, "")
+		s.does("GET", path, "", 200, `"stream_cipher":"aes-256-gcm"`)
+	}
+	s.does("POST", "/streams/secret/records", `{"records":[{}]}`, 200, "", ownKey...)
+	s.does("GET", "/streams?prefix=secret", "", 200, `"cipher":"aes-256-gcm"`)
+
+	s.does("PUT", path, `{"config":{"stream_cipher":null}}`, 200, "")
+	s.does("GET", path, "", 200, `"stream_cipher":null`)
 }
 
 func TestLimitsAndBoundsCountThePlaintext(t *testing.T) {

@@ -110,26 +110,3 @@ func TestAReaderDoesNotConfigureAStream(t *testing.T) {
 	warns(t, s.send("GET", "/streams/b/records", "", slices.Concat(admin, config)...), "")
 	s.does("GET", "/streams/b", "", 200, `"age":1}`, admin...)
 }
-
-func TestLostEncryptionIsReported(t *testing.T) {
-	t.Parallel()
-	var log strings.Builder
-	leader := creatingOnUse(t, front.Config{Log: slog.New(slog.NewTextHandler(&log, nil))})
-	key := []string{s2.EncryptionKeyHeader, (&s2.EncryptionKey{1}).Base64()}
-	leader.does("PATCH", "/basins/"+basin, `{"stream_cipher":"aes-256-gcm"}`, 200, "")
-	warns(t, leader.send("POST", "/streams/old/records", `{"records":[{}]}`, key...), "")
-	for _, want := range []string{"no longer encrypted", ""} {
-		warns(t, leader.send("PUT", "/basins/"+basin, `{"config":{"create_stream_on_append":true}}`), want)
-	}
-	for _, s := range []*server{leader, forwardingTo(t, leader)} {
-		for name, u := range everyUse(t) {
-			if u.method == "POST" {
-				warns(t, s.send(u.method, u.path(name), u.body, slices.Concat(u.fields, key)...), "stored in plaintext")
-			}
-		}
-	}
-	leader.Close()
-	if got := log.String(); strings.Count(got, "stored in plaintext") != 1 || !strings.Contains(got, "no longer encrypted") {
-		t.Errorf("the log has %s", got)
-	}
-}

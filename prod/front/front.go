@@ -79,8 +79,7 @@ type handler struct {
 	decoders   chan struct{}
 	windows    windows
 	refusals   *rate.Limiter
-	plaintext  rate.Sometimes // logs that a key is ignored
-	lateConfig rate.Sometimes // and that S2-Stream-Config is
+	lateConfig rate.Sometimes // logs that S2-Stream-Config is ignored
 	dropping   rate.Sometimes // and that a client may drop a batch
 	strangers  rate.Sometimes // logs that a forwarded request is refused
 	badLines   rate.Sometimes // and that a line is
@@ -124,10 +123,10 @@ func newHandler(c Config) *handler {
 		peers: peers, forwarder: forward.Forwarder{Transport: c.Stars, Roster: c.Roster, Gone: peers.Gone, Ending: c.Ending, Log: c.Log},
 		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
 		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),
-		decoders:  make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)),
-		badLines:  rate.Sometimes{First: 10, Interval: time.Minute},
-		dropping:  rate.Sometimes{Interval: logPlaintextEvery},
-		plaintext: rate.Sometimes{Interval: logPlaintextEvery}, lateConfig: rate.Sometimes{Interval: logPlaintextEvery}, strangers: rate.Sometimes{Interval: time.Minute},
+		decoders:   make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)),
+		badLines:   rate.Sometimes{First: 10, Interval: time.Minute},
+		dropping:   rate.Sometimes{Interval: logWarningsEvery},
+		lateConfig: rate.Sometimes{Interval: logWarningsEvery}, strangers: rate.Sometimes{Interval: time.Minute},
 	}
 }
 

@@ -12,12 +12,21 @@ import (
 // decode reads the body of a request about basins, streams or tokens. A request that may have
 // none keeps what v is.
 func (h *handler) decode(r *http.Request, mayBeEmpty bool, v interface{ Check() error }) error {
-	e, err := s2.RequestEncoding(r.Header)
-	if err != nil {
+	body, err := h.readJSON(r)
+	if err != nil || (len(body) == 0 && mayBeEmpty) {
 		return err
 	}
+	return s2.DecodeJSON(body, v)
+}
+
+// readJSON returns the text of such a body.
+func (h *handler) readJSON(r *http.Request) ([]byte, error) {
+	e, err := s2.RequestEncoding(r.Header)
+	if err != nil {
+		return nil, err
+	}
 	if e.Media != s2.JSON {
-		return s2.Errorf(s2.CodeMediaType, "basins and streams are described in JSON: send Content-Type: application/json")
+		return nil, s2.Errorf(s2.CodeMediaType, "basins and streams are described in JSON: send Content-Type: application/json")
 	}
 	body, err := s2.ReadBody(r, e, func(bytes int) error {
 		return s2.Errorf(s2.CodeInvalid, "the body is too long for a configuration: it takes more than %d bytes", s2.SmallBody)
@@ -25,10 +34,7 @@ func (h *handler) decode(r *http.Request, mayBeEmpty bool, v interface{ Check() 
 	if err == nil { // The token may have been revoked while the body was on its way.
 		_, err = h.Authenticate(r)
 	}
-	if err != nil || len(body) == 0 && mayBeEmpty {
-		return err
-	}
-	return s2.DecodeJSON(body, v)
+	return body, err
 }
 
 // CheckChange returns nil.
@@ -130,14 +136,17 @@ func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	var ask s2.EnsureBasin
-	if err := h.decode(r, true, &ask); err != nil {
+	body, err := h.readJSON(r)
+	if err != nil {
+		return err
+	}
+	ask, err := s2.DecodeEnsureBasin(body)
+	if err != nil {
 		return err
 	}
 	if err := h.checkLocation(ask.Location); err != nil {
 		return err
 	}
-	removesCipher := h.removesCipher(r.Context(), basin, ask.Config)
 	change := reconfigured[s2.BasinConfig]{was: known(h.Service.BasinConfig(r.Context(), basin))}
 	info, became, err := h.Service.EnsureBasin(r.Context(), basin, ask)
 	if became == Updated && err == nil {
@@ -148,10 +157,6 @@ func (h *handler) ensureBasin(w http.ResponseWriter, r *http.Request) error {
 	}
 	if err != nil {
 		return err
-	}
-	if removesCipher {
-		w.Header().Add(s2.WarningHeader, cipherRemoved)
-		h.Log.Warn(cipherRemoved, "basin", basin)
 	}
 	info.Location = &h.Location
 	return h.answerProvision(w, r, became, info)

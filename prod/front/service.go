@@ -61,7 +61,7 @@ type Basins interface {
 	// CreateBasin creates a basin. The same request with the same token, sent again, finds the
 	// basin that it created.
 	CreateBasin(ctx context.Context, r s2.CreateBasin, token string) (s2.BasinInfo, error)
-	// EnsureBasin makes a basin be there with this configuration.
+	// EnsureBasin creates a basin, or replaces its configuration by the result of r.Apply.
 	EnsureBasin(ctx context.Context, basin string, r s2.EnsureBasin) (s2.BasinInfo, Provision, error)
 	BasinConfig(ctx context.Context, basin string) (s2.BasinConfig, error)
 	// ChangeBasin puts in place what change makes of the configuration. Change may be called

@@ -16,16 +16,12 @@ import (
 // The values of s2.WarningHeader. They quote no name, because a header cannot carry every text.
 const (
 	configIgnored = "S2-Stream-Config is ignored: the token may neither append to this stream nor create it"
-	keyIgnored    = "the stream is not encrypted, so the key is ignored and the records are stored in plaintext: " +
-		"a basin's stream_cipher (nova basin set --cipher) encrypts its new streams"
-	otherKey = "the stream's last record was encrypted with another key: " +
+	otherKey      = "the stream's last record was encrypted with another key: " +
 		"a read stops at the first record that its key does not fit"
-	cipherRemoved = "the configuration has no stream_cipher, so the basin's new streams are no longer encrypted: " +
-		"PUT replaces the whole configuration, and PATCH changes a part"
 )
 
-// logPlaintextEvery is how often the log reports ignored keys or configurations. S2's clients do not show warnings.
-const logPlaintextEvery = 10 * time.Minute
+// logWarningsEvery is how often the log repeats a warning about clients. S2's clients do not show warnings.
+const logWarningsEvery = 10 * time.Minute
 
 // warnOfIgnored warns of the headers that have no effect on the stream that a request has opened.
 func (h *handler) warnOfIgnored(w http.ResponseWriter, q *request, s openStream) {
@@ -37,11 +33,6 @@ func (h *handler) warnOfIgnored(w http.ResponseWriter, q *request, s openStream)
 		w.Header().Add(s2.WarningHeader, warning)
 		h.lateConfig.Do(func() { h.Log.Warn("a client's "+warning, "basin", at.Basin, "stream", at.Stream) })
 	}
-	if q.Purpose != ToAppend || !q.HasKey || s.Cipher() != "" {
-		return
-	}
-	w.Header().Add(s2.WarningHeader, keyIgnored)
-	h.plaintext.Do(func() { h.Log.Warn("a writer sends a key, but "+keyIgnored, "basin", at.Basin, "stream", at.Stream) })
 }
 
 // otherConfig returns a warning if a stream is not as the request's S2-Stream-Config wants it, as when
@@ -56,15 +47,6 @@ func otherConfig(wanted s2.StreamConfig, s openStream) string {
 	}
 	text, _ := json.Marshal(has) // This type cannot fail.
 	return "S2-Stream-Config is ignored, because the stream exists: PATCH (nova stream set) changes its configuration, which is " + string(text)
-}
-
-// removesCipher reports whether replacing a basin's configuration is known to turn its encryption off.
-func (h *handler) removesCipher(ctx context.Context, basin string, next *s2.BasinConfig) bool {
-	if next != nil && next.StreamCipher != nil {
-		return false
-	}
-	was, err := h.Service.BasinConfig(ctx, basin)
-	return err == nil && was.StreamCipher != nil
 }
 
 // The search for a stream's last encrypted record ends after so many commands, or so much time.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -49,7 +50,7 @@ func (k *EncryptionKey) Base64() string { return base64.StdEncoding.EncodeToStri
 func (EncryptionKey) String() string { return "(an encryption key)" }
 
 // RequestKey returns the key of a request for a stream with a cipher. For a plain stream, whose
-// cipher is "", it returns nil: a key is ignored there, unless it is empty or too long.
+// cipher is "", it returns nil, and refuses only a key that is empty or too long. See CheckKeyForPlain.
 func RequestKey(h http.Header, cipher string) (*EncryptionKey, error) {
 	text, sent, err := singleHeader(h, EncryptionKeyHeader, base64.StdEncoding.EncodedLen(len(EncryptionKey{})))
 	if err != nil || cipher == "" {
@@ -64,4 +65,15 @@ func RequestKey(h http.Header, cipher string) (*EncryptionKey, error) {
 		return nil, &Error{Status: statuses[CodeBadHeader], Code: CodeBadHeader, Message: message, Cipher: cipher}
 	}
 	return key, nil
+}
+
+// CheckKeyForPlain refuses a batch that comes with a key for a plain stream, which would store its data records
+// in plaintext. Trims and fences pass, because no stream encrypts them. A nil batch is one that is not known yet.
+func CheckKeyForPlain(batch *AppendInput) error {
+	isData := func(r AppendRecord) bool { return !r.isCommand() }
+	if batch != nil && !slices.ContainsFunc(batch.Records, isData) {
+		return nil
+	}
+	return Errorf(CodeBadHeader, "an encryption key was sent, but the stream is not encrypted: send no key to store plaintext, "+
+		"or use a new stream in a basin with a stream_cipher (nova basin set --cipher %s)", AES256GCM)
 }

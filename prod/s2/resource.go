@@ -1,6 +1,7 @@
 package s2
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/url"
 	"strconv"
@@ -37,6 +38,34 @@ func (r CreateStream) Check() error {
 type EnsureBasin struct {
 	Config   *BasinConfig `json:"config"`
 	Location *string      `json:"location"` // nil: the default
+
+	// RemovesCipher says that the request has null for stream_cipher. One that leaves the field out keeps the cipher.
+	RemovesCipher bool `json:"-"`
+}
+
+// DecodeEnsureBasin decodes and checks the body of a basin's PUT, which may be empty.
+func DecodeEnsureBasin(body []byte) (r EnsureBasin, err error) {
+	if len(body) == 0 {
+		return r, nil
+	}
+	if err := DecodeJSON(body, &r); err != nil {
+		return r, err
+	}
+	var sent struct {
+		Config BasinPatch `json:"config"`
+	}
+	err = decodeOne(body, &sent, false)
+	r.RemovesCipher = sent.Config.StreamCipher == Unset[string]()
+	return r, jsonError(err)
+}
+
+// Apply returns the configuration that replaces an old one.
+func (r EnsureBasin) Apply(old BasinConfig) BasinConfig {
+	config := *cmp.Or(r.Config, &BasinConfig{})
+	if config.StreamCipher == nil && !r.RemovesCipher {
+		config.StreamCipher = old.StreamCipher
+	}
+	return config
 }
 
 // Check says which value cannot be, or is not there.

@@ -175,15 +175,12 @@ func (s *Service) createBasin(ctx context.Context, r s2.CreateBasin, request cre
 func (s *Service) EnsureBasin(ctx context.Context, name string, r s2.EnsureBasin) (s2.BasinInfo, front.Provision, error) {
 	made := front.Noop
 	b, err := s.edit(ctx, name, func(b *basin) (bool, error) {
-		config := s2.BasinConfig{}
-		if r.Config != nil {
-			config = *r.Config
-		}
 		if b.version.Rev == 0 {
 			b.create(r.Config, "")
 			made = front.Created
 			return true, nil
 		}
+		config := r.Apply(b.config)
 		if err := b.stands(); err != nil || reflect.DeepEqual(b.config, normalized(config)) {
 			return false, err
 		}

@@ -145,6 +145,12 @@ func (s *seed) createBasin() {
 	if ensures {
 		q.method, q.target, q.body = "PUT", "/v1/basins/"+s.at.Basin, s.json(ensure)
 		q.needs(s.at.Basin, "", s2.OpReconfigureBasin)
+		if next.config.StreamCipher == nil && s.either("omits the cipher") {
+			q.body = strings.Replace(q.body, `"stream_cipher":null,`, "", 1)
+			if b.exists {
+				next.config.StreamCipher = b.config.StreamCipher
+			}
+		}
 	} else {
 		next.request = q.name(q.body)
 		next.closedBy = q.recovery

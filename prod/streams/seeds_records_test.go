@@ -46,12 +46,13 @@ func (q *question) opens(op s2.Op) *modelStream {
 		m = next
 	}
 	if op != s2.OpCheckTail {
-		hasKey := !q.old && m.encrypted != q.rarely("mistakes the cipher")
+		hasKey := (!q.old || op == s2.OpAppend) && m.encrypted != q.rarely("mistakes the cipher")
 		if hasKey {
 			q.header.Set(s2.EncryptionKeyHeader, (&s2.EncryptionKey{1}).Base64())
 			q.maySpoil(s2.EncryptionKeyHeader, strings.Repeat("x", 100), s2.CodeBadHeader)
 		}
 		q.refuse(m.encrypted && !hasKey, s2.CodeBadHeader)
+		q.refuse(!m.encrypted && hasKey && op == s2.OpAppend, s2.CodeBadHeader)
 	}
 	return m
 }

@@ -75,6 +75,9 @@ func (u *undoing) undoMistakes(wait time.Duration) {
 	}
 	for i := range mistakes {
 		m, s := &mistakes[i], api.Stream(mistakes[i].basin, mistakes[i].stream)
+		if m.basin == plain {
+			s = s.WithoutKey()
+		}
 		must(t, s.Create(ctx, s2.StreamConfig{}))
 		record := func(timestamp uint64, r s2.Record) client.Record {
 			return client.Record{Timestamp: &timestamp, Record: r}

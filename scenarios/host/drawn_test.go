@@ -71,7 +71,7 @@ func fieldsOf(path string, of reflect.Type) (paths []string) {
 		if name == "" {
 			name = f.Name
 		}
-		if f.IsExported() && !f.Anonymous {
+		if f.IsExported() && !f.Anonymous && name != "-" {
 			paths = append(paths, fieldsOf(path+name+".", f.Type)...)
 		}
 	}

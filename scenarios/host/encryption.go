@@ -8,9 +8,11 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"net/http"
 	"strings"
 
 	"nova/core/format"
+	"nova/core/keys"
 	"nova/prod/s2"
 	"nova/sim/world"
 )
@@ -29,6 +31,38 @@ func hasSecret(text string) bool {
 		}
 	}
 	return false
+}
+
+// sendsKey reports whether a request for records has the key. Managers change the ciphers of basins other than the
+// run's, so an append there goes by the stream's cipher of the moment, or by the basin's if the stream is missing.
+func (u *user) sendsKey(q request) (sends bool) {
+	if q.basin == "" {
+		return u.r.shape.encrypted
+	}
+	if q.method != http.MethodPost {
+		return true
+	}
+	name := u.meaningOf(q).name
+	u.r.s.locked(func() {
+		row, _ := u.r.s.world.Meta.Lookup(keys.Basin(q.basin))
+		sends = version{val: row.Val}.basinSettings()[streamCipher] != ""
+		if id := u.r.told.idOf(&topic{basin: q.basin, name: name}); id != 0 {
+			sends = u.r.told.descriptor(id).Cipher != format.Plain
+		}
+	})
+	return sends
+}
+
+// mistakesCipher reports whether an append has a key for a plain stream, or none for an encrypted one. That may be
+// the stream that it would have created.
+func (x *exchange) mistakesCipher(l *ledger, w window) bool {
+	if l.hadStream(x.basin, x.name, w, func(d format.Stream) bool { return x.hasKey == (d.Cipher == format.Plain) }) {
+		return true
+	}
+	return l.had(keys.Name(x.basin, x.name), w, absent) && l.had(keys.Basin(x.basin), w, func(v version) bool {
+		in := v.basinSettings()
+		return in[onAppend] == "true" && x.hasKey == (in[streamCipher] == "")
+	})
 }
 
 // judgeSecrecy judges a write of a run in which all records are encrypted.

@@ -76,7 +76,11 @@ func (e *edit) result(old settings) settings {
 	if e.method == http.MethodPatch {
 		return old.with(e.settings)
 	}
-	return e.settings
+	kept := settings{}
+	if cipher, has := old[streamCipher]; has { // Only null removes a basin's cipher.
+		kept[streamCipher] = cipher
+	}
+	return kept.with(e.settings)
 }
 
 // turns reports whether an edit turns one descriptor into another, by defaults that the basin has had since it was sent.

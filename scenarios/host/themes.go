@@ -191,14 +191,15 @@ func (u *user) useDeletedName([]*topic) {
 	}
 }
 
-// useOtherKeys comes to an encrypted stream without its key.
+// useOtherKeys comes to an encrypted stream without its key, and to a plain one with a key.
 func (u *user) useOtherKeys([]*topic) {
 	t := &topic{basin: "encrypted", name: "s"}
 	if u.configureBasin(http.MethodPut, t.basin, settings{streamCipher: aesGCM}) != nil || !u.createTopic(t, settings{}) ||
 		u.sendBatch(t, u.plainBatch(2, 10), nil).err != nil {
 		return
 	}
-	_ = u.configureBasin(http.MethodPut, t.basin, settings{}) // The stream keeps its cipher.
+	_ = u.configureBasin(http.MethodPut, t.basin, settings{})                               // The basin keeps its cipher.
+	errRemoval := u.configureBasin(http.MethodPut, t.basin, settings{streamCipher: "null"}) // The stream keeps its own.
 	u.configure(http.MethodPut, t.basin, t.name, settings{uncapped: "true"})
 	other := usersKey
 	other[pick(u.rng, 0, 16, 31)]++
@@ -213,6 +214,10 @@ func (u *user) useOtherKeys([]*topic) {
 		call[nothing](u, q, `{"records":[{}]}`, nil).expectRefusal(s2.CodeBadHeader)
 	}
 	u.append(t)
+	if plain := (&topic{basin: t.basin, name: "plain"}); errRemoval == nil && u.createTopic(plain, settings{}) {
+		q := u.appendTo(plain, s2.EncryptionKeyHeader, usersKey.Base64(), "Content-Type", pick(u.rng, s2.JSON, s2.Text).ContentType())
+		call[nothing](u, q, `{"records":[{}]}`, nil).expectRefusal(s2.CodeBadHeader)
+	}
 }
 
 // touchLimits appends the largest batches that are allowed, and some just beyond.

@@ -115,6 +115,9 @@ func (u *user) useGoClient([]*topic) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	stream, id := c.Stream(basin, t.name), u.r.streamOf(t)
+	if !u.r.shape.encrypted {
+		stream = stream.WithoutKey()
+	}
 	var follower sync.WaitGroup
 	follower.Go(func() { u.r.followByClient(ctx, stream, id, records) })
 	w, sent, began := stream.Writer(ctx), []*sentBatch{}, time.Now()

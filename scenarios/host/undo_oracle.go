@@ -140,7 +140,8 @@ func (o *recoverer) readOnce(ctx context.Context, name transfer.Name) (_ *result
 		}
 		got.records = append(got.records, r)
 	}
-	_, err = s.Append(ctx, client.Batch{Records: []client.Record{{Timestamp: new(uint64(0))}}, Token: new("nobody's"), Match: client.At(1 << 60)})
+	trim := client.Record{Timestamp: new(uint64(0)), Record: s2.Command{Name: s2.Trim}.Record()} // Also a plain stream takes it with a key.
+	_, err = s.Append(ctx, client.Batch{Records: []client.Record{trim}, Token: new("nobody's"), Match: client.At(1 << 60)})
 	fenced, ok := errors.AsType[*client.Fenced](err)
 	if !ok {
 		return nil, err

@@ -107,6 +107,7 @@ type exchange struct {
 	stream uint64    // by the answer's header; or 0
 	close  func()
 	noted  bool // the history has its answer
+	hasKey bool // the request has an encryption key
 	// slowLines says that the body is lines with pauses, and cutShort that a stop may have cut them off.
 	slowLines, cutShort bool
 }
@@ -135,6 +136,7 @@ func (u *user) send(q request) *exchange {
 	}
 	sent.ContentLength = max(sent.ContentLength, q.length)
 	u.setHeaders(sent, q)
+	x.hasKey = sent.Header.Get(s2.EncryptionKeyHeader) != ""
 	u.r.s.locked(func() {
 		x.window, x.led = u.r.told.begin(), u.r.told.leadershipOf(x.target)
 		x.edit = u.r.told.noteEdit(x, q, sent.Header)
@@ -182,7 +184,7 @@ func (u *user) setHeaders(sent *http.Request, q request) {
 		sent.Header.Set("Authorization", "Bearer "+u.token)
 	}
 	if strings.Contains(q.path, "/records") && !q.old {
-		if u.r.shape.encrypted || q.basin != "" {
+		if u.sendsKey(q) {
 			sent.Header.Set(s2.EncryptionKeyHeader, usersKey.Base64())
 		}
 		if u.oneIn(3) {
@@ -266,6 +268,8 @@ func (x *exchange) judgeError(l *ledger, w window, err error) {
 		justified = x.user.tokenID != "" && l.had(keys.Token(x.user.tokenID), w, absentOrExpired)
 	case s2.HasCode(err, s2.CodePermissionDenied):
 		justified = x.denied
+	case s2.HasCode(err, s2.CodeBadHeader):
+		justified = x.route == appendRoute && x.mistakesCipher(l, w)
 	case x.user.tenant != nil && x.user.tenant.explains(err):
 		justified = true
 	case isTransient(err):

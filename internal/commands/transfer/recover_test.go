@@ -34,6 +34,7 @@ type cluster struct {
 	url    string
 	over   *http.Transport
 	api    *client.Client
+	keyed  *client.Client // has testKey
 	on     *daemon.Cluster
 }
 
@@ -68,7 +69,9 @@ func newLimitedCluster(t *testing.T, limits front.TenantLimits) *cluster {
 	})
 	t.Cleanup(func() { c.over.CloseIdleConnections(); end(); stopServing(); process.Kill(); on.Close() })
 	must(t, err)
-	c.api, err = client.New(c.url, client.Over(c.over), client.EncryptionKey(testKey))
+	c.api, err = client.New(c.url, client.Over(c.over))
+	must(t, err)
+	c.keyed, err = client.New(c.url, client.Over(c.over), client.EncryptionKey(testKey))
 	must(t, err)
 	return c
 }
@@ -103,7 +106,7 @@ func (c *cluster) remove(name Name) time.Time {
 func (c *cluster) want(name Name, first uint64, words string) {
 	c.t.Helper()
 	var got []string
-	for r, err := range c.api.Stream(name.Basin, name.Stream).Read(c.t.Context(), client.From(0)) {
+	for r, err := range c.keyed.Stream(name.Basin, name.Stream).Read(c.t.Context(), client.From(0)) {
 		must(c.t, err)
 		if got = append(got, string(r.Body)); r.SeqNum != first+uint64(len(got)-1) {
 			c.t.Fatalf("%s has record %d, want those from %d", name, r.SeqNum, first)
@@ -355,6 +358,7 @@ func TestATimeAfterTheMistakeIsNoSuccess(t *testing.T) {
 	})
 }
 
+// One run with a key copies or recovers a basin that has streams of both kinds.
 func TestEachStreamKeepsItsCipher(t *testing.T) {
 	tier.Long(t)
 	inBubble(t, func(c *cluster) {
@@ -363,8 +367,10 @@ func TestEachStreamKeepsItsCipher(t *testing.T) {
 		c.fill(Name{in.Basin, "plain"}, "a")
 		_, err := c.api.ConfigureBasin(ctx, in.Basin, s2.BasinPatch{StreamCipher: s2.To(s2.AES256GCM)})
 		must(c.t, err)
-		c.fill(Name{in.Basin, "secret"}, "b")
-		server := func(string) (*client.Client, error) { return c.api, nil }
+		c.fill(Name{in.Basin, "secret"}, "")
+		_, err = c.keyed.Stream(in.Basin, "secret").Append(ctx, client.Batch{Records: []client.Record{client.Text("b")}})
+		must(c.t, err)
+		server := func(string) (*client.Client, error) { return c.keyed, nil }
 		copier := Copier{Source: server, Target: server, Parallel: 1, HasKey: true, Report: func(string) {}}
 		must(c.t, copier.Copy(ctx, in, Name{Basin: "copied-basin"}))
 		at := moment()

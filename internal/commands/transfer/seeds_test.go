@@ -69,7 +69,7 @@ func (s *copySeed) configureBasin(p *peer, name string) {
 	if steptest.Pick(s.Case, "encrypts", false, false, true) {
 		config.StreamCipher = new(s2.AES256GCM)
 	}
-	_, _, err := p.EnsureBasin(s.Context(), name, s2.EnsureBasin{Config: &config})
+	_, _, err := p.EnsureBasin(s.Context(), name, s2.EnsureBasin{Config: &config, RemovesCipher: true})
 	must(s, err)
 }
 
@@ -81,6 +81,10 @@ func (s *copySeed) open(p *peer, name Name) *client.Stream {
 	stream := p.direct.client(steptest.Pick[byte](s.Case, "key", 1, 1, 1, 2)).Stream(name.Basin, name.Stream)
 	if _, err := stream.Config(s.Context()); err != nil {
 		must(s, stream.Create(s.Context(), s.drawConfig()))
+	}
+	info, err := describe(s.Context(), p.direct.client(0), name)
+	if must(s, err); info.Cipher == nil {
+		return stream.WithoutKey()
 	}
 	return stream
 }

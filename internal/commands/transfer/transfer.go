@@ -142,6 +142,9 @@ func (c *Copier) Copy(ctx context.Context, from, to Name) error {
 			s := &streamCopy{Copier: c, from: Name{from.Basin, info.Name}, to: Name{to.Basin, sent}}
 			s.source, s.target, s.targetClient = source.Stream(from.Basin, info.Name), target.Stream(to.Basin, sent), target
 			s.encrypted, s.targetBasin, s.alone = info.Cipher != nil, basin, from.Stream != ""
+			if !s.encrypted { // A plain stream refuses records that come with a key.
+				s.source, s.target = s.source.WithoutKey(), s.target.WithoutKey()
+			}
 			group.Go(func() error { return do(s, copying) })
 		}
 		return group.Wait()

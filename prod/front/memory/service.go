@@ -129,15 +129,15 @@ func (s *Service) CreateBasin(_ context.Context, r s2.CreateBasin, token string)
 func (s *Service) EnsureBasin(_ context.Context, name string, r s2.EnsureBasin) (s2.BasinInfo, front.Provision, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	config := valueOf(r.Config)
 	if b := s.basins[name]; b == nil || s.isGone(b) {
-		s.basins[name] = newBasin(name, config, "")
+		s.basins[name] = newBasin(name, valueOf(r.Config), "")
 		return s.basins[name].info, front.Created, nil
 	}
 	b, err := s.standing(name)
 	if err != nil {
 		return s2.BasinInfo{}, "", err
 	}
+	config := r.Apply(b.config)
 	if describe(b.config) == describe(config) {
 		return b.info, front.Noop, nil
 	}

@@ -93,9 +93,15 @@ func (in Intent) CheckNew(basin s2.BasinConfig) error {
 			return err
 		}
 	}
-	switch {
-	case in.Unread:
+	if in.Unread {
 		return ErrUnread
+	}
+	if basin.StreamCipher == nil && in.HasKey && in.Read == nil {
+		if err := s2.CheckKeyForPlain(in.Batch); err != nil {
+			return err
+		}
+	}
+	switch {
 	case in.Batch != nil:
 		config := in.NewConfig
 		if basin.DefaultStreamConfig != nil {

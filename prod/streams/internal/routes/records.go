@@ -26,6 +26,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 	ask := translate(r, http.MethodPost, at, "/records")
 	ask.Body, ask.ContentLength = r.Body, r.ContentLength
 	ask.Header["Content-Encoding"] = r.Header["Content-Encoding"]
+	ask.Header[s2.EncryptionKeyHeader] = r.Header[s2.EncryptionKeyHeader]
 	ask.Header.Set("Content-Type", s2.Text.ContentType())
 	if strings.HasPrefix(r.Header.Get("Content-Type"), client.TypeLines) {
 		ask.Header.Set("Content-Type", s2.Lines.ContentType())
