@@ -76,7 +76,11 @@ func (c *Client) ConfigureBasin(ctx context.Context, name string, p s2.BasinPatc
 // DeleteBasin begins to delete a basin with all its streams. It is not sent again after a lost
 // answer, because the name may have been taken again.
 func (c *Client) DeleteBasin(ctx context.Context, name string) error {
-	_, err := c.call(ctx, &request{method: "DELETE", path: "/basins/" + url.PathEscape(name), want: deleted}, nil, nil)
+	r := &request{method: "DELETE", path: "/basins/" + url.PathEscape(name), want: deleted}
+	r.isGone = func(ctx context.Context) bool {
+		return lacks(c.Basins(ctx, name), func(b s2.BasinInfo) bool { return b.Name == name && b.DeletedAt == nil })
+	}
+	_, err := c.call(ctx, r, nil, nil)
 	return err
 }
 
@@ -95,6 +99,10 @@ func (c *Client) IssueToken(ctx context.Context, info s2.TokenInfo) (string, err
 
 // RevokeToken revokes the access token with an id.
 func (c *Client) RevokeToken(ctx context.Context, id string) error {
-	_, err := c.call(ctx, &request{method: "DELETE", path: "/access-tokens/" + url.PathEscape(id), repeatable: true, want: success{status: http.StatusNoContent}}, nil, nil)
+	r := &request{method: "DELETE", path: "/access-tokens/" + url.PathEscape(id), repeatable: true, want: success{status: http.StatusNoContent}}
+	r.isGone = func(ctx context.Context) bool {
+		return lacks(c.Tokens(ctx, id), func(t s2.TokenInfo) bool { return t.ID == id })
+	}
+	_, err := c.call(ctx, r, nil, nil)
 	return err
 }

@@ -135,6 +135,8 @@ type request struct {
 	want         success
 	onHeader     func(http.Header) // is told of each answer, also of a refusal; or nil
 	only         *int64            // the index of the star that must answer; nil: the one whose turn it is
+	// isGone reads back whether a DELETE has taken effect. A request whose success has no body needs it.
+	isGone func(context.Context) bool
 
 	// send sets these for each attempt.
 	server  int64 // the index of the star
@@ -282,7 +284,7 @@ func (c *Client) attempt(ctx context.Context, r *request) (answer *http.Response
 		body, err = io.ReadAll(answer.Body)
 		_ = answer.Body.Close()
 	}
-	if err == nil && !r.want.matchesBody(body) {
+	if err == nil && !r.hasSucceeded(bounded, answer, body) {
 		err = c.notAStar(answer, body)
 	} else if err == nil {
 		c.route.confirm(r.server, answer)

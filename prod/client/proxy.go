@@ -2,8 +2,10 @@ package client
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
+	"iter"
 	"net/http"
 	"slices"
 	"strings"
@@ -49,6 +51,23 @@ func (s success) matchesBody(body []byte) bool {
 	}
 	var fields map[string]json.RawMessage
 	return json.Unmarshal(body, &fields) == nil && fields[s.field] != nil
+}
+
+// hasSucceeded reports whether a response with the header of a success is one. A proxy can make up an empty response,
+// so that counts only with Nova's mark or, as from other servers of S2's API, if a listing confirms it.
+func (r *request) hasSucceeded(ctx context.Context, answer *http.Response, body []byte) bool {
+	if !r.want.matchesBody(body) {
+		return false
+	}
+	return !r.want.isEmpty() || answer.Header.Get(s2.DoneHeader) != "" || r.isGone(ctx)
+}
+
+// lacks reports whether a listing by a whole name, which would begin with that name, succeeds without it.
+func lacks[T any](listing iter.Seq2[T, error], exists func(T) bool) bool {
+	for first, err := range listing {
+		return err == nil && !exists(first)
+	}
+	return true
 }
 
 // failure returns the error of a response that is no success.

@@ -204,3 +204,59 @@ func TestAReadThatAProxyEndsEarlyGoesOn(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 }
+
+// withOneToken is a service that has issued the token t.
+type withOneToken struct {
+	*memory.Service
+	front.AccessTokens // Only the two methods below are called.
+
+	revoked bool
+}
+
+func (s *withOneToken) RevokeToken(context.Context, string) error {
+	s.revoked = true
+	return nil
+}
+
+func (s *withOneToken) ListTokens(context.Context, s2.List) (s2.TokenList, error) {
+	if s.revoked {
+		return s2.TokenList{}, nil
+	}
+	return s2.TokenList{AccessTokens: []s2.TokenInfo{{ID: "t"}}}, nil
+}
+
+// The proxy either answers a DELETE itself, or passes it on and removes Nova's mark.
+func TestAnEmptyAnswerIsADeletionOnlyIfItWasDone(t *testing.T) {
+	t.Parallel()
+	for path, remove := range map[string]func(*client.Client) error{
+		"/v1/streams/x":         func(c *client.Client) error { return c.Stream(basin, "x").Delete(t.Context()) },
+		"/v1/basins/some-basin": func(c *client.Client) error { return c.DeleteBasin(t.Context(), "some-basin") },
+		"/v1/access-tokens/t":   func(c *client.Client) error { return c.RevokeToken(t.Context(), "t") },
+	} {
+		for _, passesOn := range []bool{true, false} {
+			star := front.New(front.Config{Service: &withOneToken{Service: memory.New(basin, "some-basin")}})
+			for _, name := range []string{"x", "x2"} {
+				if err := connect(t, "server.invalid", inMemory(star.ServeHTTP)).Stream(basin, name).Create(t.Context(), s2.StreamConfig{}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			err := remove(connect(t, "server.invalid", client.Patience(-1), inMemory(func(w http.ResponseWriter, r *http.Request) {
+				switch {
+				case r.URL.Path != path || r.Method != http.MethodDelete:
+					star.ServeHTTP(w, r)
+				case passesOn:
+					answer := httptest.NewRecorder()
+					star.ServeHTTP(answer, r)
+					w.WriteHeader(answer.Code)
+				case strings.Contains(path, "tokens"):
+					w.WriteHeader(http.StatusNoContent)
+				default:
+					w.WriteHeader(http.StatusAccepted)
+				}
+			})))
+			if (err == nil) != passesOn {
+				t.Errorf("%s, passed on: %t: %v", path, passesOn, err)
+			}
+		}
+	}
+}

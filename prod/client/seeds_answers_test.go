@@ -63,7 +63,7 @@ func (s *proxySeed) drawAnswer() *ownAnswer {
 }
 
 // replaceAck lets the proxy answer an append that a star has stored, first of the pipe and then of a single call. It
-// then cuts off a read of that record.
+// then cuts off a read of that record, and claims to have deleted the stream.
 func (s *proxySeed) replaceAck() {
 	s.pipe.mayLoseAnswer = true
 	s.append() // The client learns its route.
@@ -92,6 +92,12 @@ func (s *proxySeed) replaceAck() {
 	}
 	if read != 1 {
 		s.Fatalf("a session that is cut off after its header must not end a read: it gives %d records", read)
+	}
+
+	s.proxy.nextDelete.Store(&ownAnswer{status: http.StatusAccepted})
+	s.must(stream.Delete(s.ctx))
+	if _, err := stream.Config(s.ctx); err == nil {
+		s.Fatalf("a deletion that has succeeded must have been done: %s exists", name)
 	}
 }
 

@@ -64,6 +64,7 @@ type proxy struct {
 
 	own         atomic.Pointer[ownAnswer] // unless nil, it answers every new request
 	nextAck     atomic.Pointer[ownAnswer] // unless nil, it replaces the next answer to an append outside a session
+	nextDelete  atomic.Pointer[ownAnswer] // unless nil, it answers the next DELETE, which no star sees
 	cutsRead    atomic.Pointer[string]    // unless nil, the next session that reads this stream ends after its header
 	cleansPaths atomic.Bool
 
@@ -156,6 +157,9 @@ func (p *proxy) answersItself(w http.ResponseWriter, r *http.Request) bool {
 		if answer = p.nextAck.Swap(nil); answer != nil {
 			p.reverse.ServeHTTP(httptest.NewRecorder(), r)
 		}
+	}
+	if answer == nil && r.Method == http.MethodDelete {
+		answer = p.nextDelete.Swap(nil)
 	}
 	if answer != nil {
 		answer.ServeHTTP(w, r)

@@ -114,6 +114,9 @@ func (s *Stream) tail(ctx context.Context, fields ...string) (tail s2.Position, 
 // after a lost answer.
 func (s *Stream) Delete(ctx context.Context) error {
 	r := &request{method: "DELETE", path: s.path(), basin: s.basin, want: deleted}
+	r.isGone = func(ctx context.Context) bool {
+		return lacks(s.c.Streams(ctx, s.basin, s.name), func(i s2.StreamInfo) bool { return i.Name == s.name && i.DeletedAt == nil })
+	}
 	var id string
 	_, err := s.Config(ctx) // Asking for the tail may create a stream.
 	if err == nil {

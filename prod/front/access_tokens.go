@@ -96,6 +96,6 @@ func (h *handler) revokeToken(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	w.WriteHeader(http.StatusNoContent)
+	answerDone(w, http.StatusNoContent)
 	return nil
 }

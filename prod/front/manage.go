@@ -187,6 +187,12 @@ func (h *handler) changeBasin(w http.ResponseWriter, r *http.Request) error {
 	return h.answerFound(w, r, c, err)
 }
 
+// answerDone answers a deletion or a revocation.
+func answerDone(w http.ResponseWriter, status int) {
+	w.Header().Set(s2.DoneHeader, "true")
+	w.WriteHeader(status)
+}
+
 func (h *handler) deleteBasin(w http.ResponseWriter, r *http.Request) error {
 	basin, rights, err := h.basin(r, s2.OpDeleteBasin)
 	if err == nil {
@@ -194,7 +200,7 @@ func (h *handler) deleteBasin(w http.ResponseWriter, r *http.Request) error {
 		h.audit(r, rights, s2.OpDeleteBasin, Address{Basin: basin}, err)
 	}
 	if err == nil {
-		w.WriteHeader(http.StatusAccepted)
+		answerDone(w, http.StatusAccepted)
 	}
 	return err
 }
@@ -334,7 +340,7 @@ func (h *handler) deleteStream(w http.ResponseWriter, r *http.Request) error {
 		h.audit(r, rights, s2.OpDeleteStream, at, err)
 	}
 	if err == nil {
-		w.WriteHeader(http.StatusAccepted)
+		answerDone(w, http.StatusAccepted)
 	}
 	return err
 }

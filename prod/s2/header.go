@@ -13,6 +13,10 @@ const StreamConfigHeader = "S2-Stream-Config"
 // WarningHeader is Nova's own. It says in an answer what a request has done that its sender may not expect.
 const WarningHeader = "Nova-Warning"
 
+// DoneHeader is Nova's own. It marks the answer to a deletion or a revocation, which has no body, so that a client can
+// tell it from a proxy's answer with the same status.
+const DoneHeader = "Nova-Done"
+
 // maxConfigHeader is some twenty times the length of a whole configuration.
 const maxConfigHeader = 4 << 10
 
