@@ -70,22 +70,17 @@ func unixTime(s string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// calendarTime takes no zone names but UTC and GMT: time.Parse would read the others as UTC.
+// calendarTime takes a date, a time of today, or both, as RFC 3339 and Nova write them. The seconds and the offset may
+// be missing. It takes no name of a zone but UTC: time.Parse would read the others as UTC too.
 func calendarTime(s string, now time.Time) (time.Time, bool) {
 	if i := strings.IndexByte(s, ':'); i == 1 || i == 2 {
 		s = now.UTC().Format("2006-01-02 ") + s
 	}
-	layouts := []string{"Mon Jan 2 15:04:05 UTC 2006", "20060102T150405Z0700", "20060102"}
-	for _, date := range []string{"2006-1-2", "2006/1/2", "2 Jan 2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006", "Mon, 2 Jan 2006"} {
-		for _, clock := range []string{"", "T15:04:05", " 15:04:05", "T15:04", " 15:04"} {
-			for _, zone := range []string{"", " UTC", " GMT", "Z07:00", " Z07:00", "Z0700", " Z0700", "Z07", " -0700 MST"} {
-				if layouts = append(layouts, date+clock+zone); clock == "" {
-					break
-				}
-			}
-		}
+	s = strings.TrimSuffix(s, " UTC")
+	if date, clock, ok := strings.Cut(s, " "); ok && len(date) == len(time.DateOnly) {
+		s = date + "T" + clock
 	}
-	for _, layout := range layouts {
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04Z07:00", "2006-01-02T15:04", time.DateOnly} {
 		if t, err := time.Parse(layout, s); err == nil {
 			return t, true
 		}
