@@ -2,7 +2,8 @@ package human
 
 import (
 	"fmt"
-	"strings"
+
+	"github.com/dustin/go-humanize/english"
 )
 
 type integer interface {
@@ -11,12 +12,5 @@ type integer interface {
 
 // Count returns a number with a regular noun, given in the singular: "1 batch", "2 batches".
 func Count[N integer](n N, noun string) string {
-	switch {
-	case n == 1:
-	case strings.HasSuffix(noun, "tch"), strings.HasSuffix(noun, "s"):
-		noun += "es"
-	default:
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
+	return fmt.Sprintf("%d %s", n, english.PluralWord(int(n), noun, ""))
 }

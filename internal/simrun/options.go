@@ -11,6 +11,7 @@ import (
 
 	"nova/faults"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/sim"
 	"nova/sim/clients"
 )
@@ -69,7 +70,7 @@ func plainRate(text string) string {
 // Flags returns the flags that give a seed this run. A blank precedes each.
 func Flags(c *sim.Config) (s string) {
 	if c.Plan != nil {
-		s = " --plan " + ShellWord(c.Plan.String())
+		s = " --plan " + remedy.ShellWord(c.Plan.String())
 	}
 	if c.Effects > 0 {
 		s += " --effects " + strconv.Itoa(c.Effects)
@@ -87,7 +88,7 @@ func Flags(c *sim.Config) (s string) {
 		s += " --instant"
 	}
 	if c.At != (faults.Aim{}) {
-		s += " --at " + ShellWord(c.At.String())
+		s += " --at " + remedy.ShellWord(c.At.String())
 	}
 	return s
 }
@@ -104,12 +105,4 @@ func Arguments(c sim.Config, r *sim.Report) string {
 // FollowsFromFlags reports whether a seed and flags can give a run. Tests also make runs that only a record repeats.
 func FollowsFromFlags(c *sim.Config) bool {
 	return c.Tape == nil && c.Dials == nil && c.Options == nil && c.Dialect == nil && !c.Orderly
-}
-
-// ShellWord returns a text as one word of a shell's command line.
-func ShellWord(s string) string {
-	if s != "" && !strings.ContainsAny(s, " \t\n\"'`$\\&|;<>()*?[]#~{}!") {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/sim"
 	"nova/sim/coverage"
 	"nova/sim/story"
@@ -39,7 +40,7 @@ func (p Program) Commands(run Run, recordPath string) string {
 	case recordPath == "":
 		return "Only a replay file can repeat this run, and none was written.\n"
 	}
-	text := fmt.Sprintf(both, p, ShellWord(recordPath), " --story")
+	text := fmt.Sprintf(both, p, remedy.ShellWord(recordPath), " --story")
 	if hasFlags && Flags(&run.Config) != "" { // The record may be gone, and the seed's number alone gives another run.
 		text += fmt.Sprintf("Without that file:      %s replay %s\n", p, seed)
 	}

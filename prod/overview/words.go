@@ -2,8 +2,10 @@ package overview
 
 import (
 	"fmt"
-	"strconv"
 	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 
 	"nova/core"
 )
@@ -12,21 +14,10 @@ import (
 type Bytes int64
 
 func (b Bytes) String() string {
-	units := []string{"KiB", "MiB", "GiB", "TiB", "PiB"}
 	if b < 0 {
 		return "size unknown"
 	}
-	if b < 1<<10 {
-		return strconv.FormatInt(int64(b), 10) + " B"
-	}
-	v, u := float64(b)/(1<<10), 0
-	for v >= 1000 && u < len(units)-1 {
-		v, u = v/(1<<10), u+1
-	}
-	if v < 10 {
-		return fmt.Sprintf("%.1f %s", v, units[u])
-	}
-	return fmt.Sprintf("%.0f %s", v, units[u])
+	return humanize.IBytes(uint64(b))
 }
 
 // Span writes a duration for people, in its two largest units.
@@ -74,8 +65,5 @@ func ago(at, now core.Ms) string { return Span(max(now-at, 0)).String() + " ago"
 
 // count writes a number with its noun.
 func count(n int64, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return strconv.FormatInt(n, 10) + " " + many
+	return fmt.Sprintf("%d %s", n, english.PluralWord(int(n), one, many))
 }

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/google/renameio/v2"
+
 	"nova/internal/components"
 	"nova/internal/failures"
 	"nova/internal/human"
@@ -21,8 +23,7 @@ import (
 const (
 	stateFile   = "search.json"
 	summaryFile = "failures.txt"
-	partialFile = "search.new" // is renamed once it is written
-	goneFolder  = "gone"       // has the files of failures that a later build did not have
+	goneFolder  = "gone" // has the files of failures that a later build did not have
 )
 
 const (
@@ -187,15 +188,7 @@ func (d *directory) save() error {
 func (d *directory) pathOf(name string) string { return filepath.Join(d.path, name) }
 
 func (d *directory) write(name string, content []byte) error {
-	f, err := os.Create(d.pathOf(partialFile))
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), d.pathOf(name))
+	return renameio.WriteFile(d.pathOf(name), content, 0o666)
 }
 
 // read returns the file of a failure, or nil if a user has just removed it.

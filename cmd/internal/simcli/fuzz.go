@@ -12,12 +12,13 @@ import (
 
 	"nova/cmd/internal/cli"
 	"nova/cmd/internal/fuzz"
+	"nova/internal/remedy"
 	"nova/internal/simrun"
 	"nova/sim/clients"
 )
 
 func newSimFuzz(standalone bool) *cobra.Command {
-	o := fuzz.Options{Program: string(simrun.Nova), Quote: simrun.ShellWord}
+	o := fuzz.Options{Program: string(simrun.Nova), Quote: remedy.ShellWord}
 	if standalone {
 		o.Program = string(simrun.Novasim)
 	}

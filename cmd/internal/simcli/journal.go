@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/cli"
-	"nova/internal/simrun"
+	"nova/internal/remedy"
 	"nova/sim/record"
 	"nova/sim/replay"
 )
@@ -108,7 +108,7 @@ func (r *recordingFlags) compare(out io.Writer, dirs []string) (same bool, err e
 	for _, dir := range dirs {
 		res, err := replay.Replay(dir, replay.Options{Process: r.process, To: r.to})
 		if err == nil && len(dirs) > 1 {
-			_, err = fmt.Fprintf(out, "%s:\n", simrun.ShellWord(dir))
+			_, err = fmt.Fprintf(out, "%s:\n", remedy.ShellWord(dir))
 		}
 		if err == nil {
 			err = res.Print(out)
@@ -203,11 +203,11 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dirs []string, s 
 func (r *recordingFlags) showCommand(dirs []string, s *simFlags) string {
 	b := "nova sim replay"
 	for _, dir := range dirs {
-		b += " " + simrun.ShellWord(dir)
+		b += " " + remedy.ShellWord(dir)
 	}
 	b += fmt.Sprintf(" --from %d --seed %d", r.from, r.seed)
 	if s.Plan != "" {
-		b += " --plan " + simrun.ShellWord(s.Plan)
+		b += " --plan " + remedy.ShellWord(s.Plan)
 	}
 	if s.Effects > 0 {
 		b += fmt.Sprintf(" --effects %d", s.Effects)

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strconv"
 	"text/tabwriter"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 
 	"nova/internal/human"
 	"nova/prod/daemon"
@@ -181,33 +183,14 @@ func (t *table) flush() error {
 
 // countOf is count with a regular noun, given in the singular.
 func countOf[T int | int64 | uint64](n T, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return count(n) + " " + noun
+	return count(n) + " " + english.PluralWord(int(n), noun, "")
 }
 
 // count writes a number with its thousands apart.
-func count[T int | int64 | uint64](n T) string {
-	s := strconv.FormatInt(int64(n), 10)
-	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
-}
+func count[T int | int64 | uint64](n T) string { return humanize.Comma(int64(n)) }
 
 // size writes a number of bytes.
-func size(n int64) string {
-	switch {
-	case n < 1<<10:
-		return fmt.Sprintf("%d B", n)
-	case n < 1<<20:
-		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
-	case n < 1<<30:
-		return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
-	}
-	return fmt.Sprintf("%.2f GiB", float64(n)/(1<<30))
-}
+func size(n int64) string { return humanize.IBytes(uint64(n)) }
 
 func mark(ok bool) string {
 	if ok {
