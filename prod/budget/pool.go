@@ -284,10 +284,7 @@ func (p *Pool) grantCommon(r *request) {
 
 func (p *Pool) askForOptional() {
 	for l := range p.optional {
-		select {
-		case l.holder.wanted <- struct{}{}:
-		default:
-		}
+		l.holder.want()
 	}
 	clear(p.optional)
 }

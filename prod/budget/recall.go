@@ -55,6 +55,29 @@ func Wanted(ctx context.Context) <-chan struct{} {
 	return nil
 }
 
+// Unreserved says that the holder under ctx keeps bytes alive that no loan covers, until it calls end. They
+// are wanted at once. It must have no optional loan meanwhile.
+func Unreserved(ctx context.Context) (end func()) {
+	h := holderOf(ctx)
+	if h == nil {
+		return func() {}
+	}
+	h.want()
+	return func() {
+		select {
+		case <-h.wanted:
+		default:
+		}
+	}
+}
+
+func (h *holder) want() {
+	select {
+	case h.wanted <- struct{}{}:
+	default:
+	}
+}
+
 // Moved is Loan.Moved for all loans under ctx.
 func Moved(ctx context.Context) { holderOf(ctx).move() }
 

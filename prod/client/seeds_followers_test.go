@@ -148,7 +148,7 @@ func (m memoryStore) tail() s2.Position {
 
 // records returns all but record 0, which is there to be trimmed.
 func (m memoryStore) records() (all []s2.SequencedRecord) {
-	_, _, err := m.open().Read(context.Background(), 1, func(r s2.SequencedRecord) bool { all = append(all, r); return true })
+	_, _, err := m.open().Read(context.Background(), 1, func(r s2.RawRecord) bool { all = append(all, r.Decode()); return true })
 	if err != nil {
 		m.c.Fatal(err)
 	}

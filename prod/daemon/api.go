@@ -19,7 +19,7 @@ import (
 )
 
 type (
-	// Record is one record of a stream.
+	// Record is one record of a stream, as it is read.
 	Record = records.Record
 	// Batch is records of one stream that are appended whole or not at all.
 	Batch = ingest.Batch
@@ -90,10 +90,10 @@ func ParseQueue(name string) (keys.Queue, bool) { return auditlog.ParseQueue(nam
 
 // Bodies is a batch of records of this moment, without headers.
 func Bodies(bodies ...[]byte) Batch {
-	b := Batch{Records: make([]Record, len(bodies))}
+	b := Batch{Records: make([]s2.SequencedRecord, len(bodies))}
 	now := uint64(WallClock())
 	for i, body := range bodies {
-		b.Records[i] = Record{Position: s2.Position{Timestamp: now}, Record: s2.Record{Body: body}}
+		b.Records[i] = s2.SequencedRecord{Position: s2.Position{Timestamp: now}, Record: s2.Record{Body: body}}
 	}
 	return b
 }

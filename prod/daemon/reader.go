@@ -14,6 +14,7 @@ import (
 	"nova/internal/sizes"
 	"nova/internal/wait"
 	"nova/prod/budget"
+	"nova/prod/daemon/internal/ingest"
 	"nova/prod/daemon/internal/readahead"
 	"nova/prod/daemon/internal/records"
 	"nova/prod/daemon/internal/scan"
@@ -146,13 +147,23 @@ func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64
 			}
 			continue
 		}
-		for i := range chunks {
-			if err := records.ReadChunk(&chunks[i].Extent, chunks[i].Bytes, &next, end, give); err != nil {
-				return next, err
-			}
+		if err := readKept(ctx, chunks, &next, end, give); err != nil {
+			return next, err
 		}
 	}
 	return next, nil
+}
+
+// readKept reads chunks that the star has in memory. The star may drop them meanwhile, so the reader
+// must not keep them while its client is slow.
+func readKept(ctx context.Context, chunks []ingest.RecentChunk, next *uint64, end uint64, f func(*Record) error) error {
+	defer budget.Unreserved(ctx)()
+	for i := range chunks {
+		if err := records.ReadChunk(&chunks[i].Extent, chunks[i].Bytes, next, end, f); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readEvicted reads recent chunks from their slots. It returns only errors of f and of waits: a slot

@@ -10,7 +10,8 @@ import (
 
 const (
 	// A read of at most smallRead records is a small request, and begins with smallAnswer bytes.
-	smallRead, smallAnswer = 16, 32 << 10
+	// They suffice for 4 KiB of records in any form.
+	smallRead, smallAnswer = 16, 48 << 10
 	// longAnswer is what other reads begin with. It also bounds how many of them plan at once.
 	longAnswer = 64 << 10
 )

@@ -63,9 +63,9 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		// The star bounds the records that wait for the store. The body is kept for another try, so it
-		// stays charged if it is much longer than they are.
-		if len(body) <= firstPiece+2*meteredSize(&in) {
+		// The star bounds the records that wait for the store. The body and the decoded headers are kept
+		// for another try, so they stay charged if they are much larger than the records.
+		if size := meteredSize(&in); len(body) <= firstPiece+2*size && headersSize(&in) <= firstPiece+4*size {
 			_ = from.Close()
 		}
 		ack, err := promise(r.Context())

@@ -52,13 +52,13 @@ func (a commandsOnlyAppender) Add(ctx context.Context, batch *s2.AppendInput) (P
 
 // decrypt turns a stored record into its plaintext. If that fails, the read ends: with an error,
 // unless the record lies beyond its bounds anyway.
-func (d *reading) decrypt(r *s2.SequencedRecord) (ok bool, _ error) {
-	plain, err := d.encryption.Decrypt(r.Record)
+func (d *reading) decrypt(r *s2.RawRecord) (ok bool, _ error) {
+	plain, err := d.encryption.Decrypt(*r)
 	switch {
 	case err == nil:
-		r.Record = plain
+		*r = plain
 		return true, nil
-	case d.bounds.EndsBefore(r.Timestamp, encrypt.MeteredSize(&r.Record)):
+	case d.bounds.EndsBefore(r.Timestamp, encrypt.MeteredSize(r)):
 		return false, nil
 	case errors.Is(err, encrypt.ErrWrongKey):
 		return false, s2.Errorf(s2.CodeDecryptionFailed, "record %d cannot be decrypted: %v: send that key, or read around the record", r.SeqNum, err)

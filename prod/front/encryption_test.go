@@ -68,8 +68,8 @@ func TestEveryEncodingNeedsTheKey(t *testing.T) {
 	if got := leader.does("GET", "/streams/s/records?seq_num=1", "", 200, "", slices.Concat(ownKey, usesText)...); got != strings.Repeat("x\n", appended-1) {
 		t.Errorf("the stream has %q", got)
 	}
-	next, _, err := leader.behind("s").Read(t.Context(), 0, func(r s2.SequencedRecord) bool {
-		return r.Headers == nil && len(r.Body) > 30 && !bytes.Contains(r.Body, []byte("secret"))
+	next, _, err := leader.behind("s").Read(t.Context(), 0, func(r s2.RawRecord) bool {
+		return r.Headers.Len() == 0 && len(r.Body) > 30 && !bytes.Contains(r.Body, []byte("secret"))
 	})
 	if err != nil || next != uint64(appended) {
 		t.Errorf("the service has plaintext at %d: %v", next, err)

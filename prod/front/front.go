@@ -256,19 +256,21 @@ const bufferedAnswer = 1 << 10
 
 // answer sends a whole body, compressed if the client likes that.
 func (h *handler) answer(w http.ResponseWriter, r *http.Request, status int, m s2.Media, body []byte) {
-	_ = sendAnswer(w, r, status, m, body) // An error means that the client has gone.
+	c := s2.NoCompression
+	if len(body) >= bufferedAnswer {
+		body, c = s2.AnswerCompression(r.Header).Compress(body)
+	}
+	_ = sendAnswer(w, r, status, m, body, c) // An error means that the client has gone.
 }
 
-func sendAnswer(w http.ResponseWriter, r *http.Request, status int, m s2.Media, body []byte) error {
-	packed, header := body, w.Header()
+// sendAnswer sends a whole body, which has been compressed as c says.
+func sendAnswer(w http.ResponseWriter, r *http.Request, status int, m s2.Media, packed []byte, c s2.Compression) error {
+	header := w.Header()
 	if r.ProtoMajor == 1 && r.Context().Err() != nil { // After a read has timed out, net/http cancels the connection's later requests too.
 		header.Set("Connection", "close")
 	}
-	if len(body) >= bufferedAnswer {
-		var c s2.Compression
-		if packed, c = s2.AnswerCompression(r.Header).Compress(body); c != s2.NoCompression {
-			header.Set("Content-Encoding", c.String())
-		}
+	if c != s2.NoCompression {
+		header.Set("Content-Encoding", c.String())
 	}
 	header.Add("Vary", "Accept, Accept-Encoding")
 	header.Set("Cache-Control", "no-store") // The answer also depends on the token, S2-Basin and other headers.

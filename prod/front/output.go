@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -15,7 +14,7 @@ import (
 // output is the form in which a read is answered.
 type output interface {
 	// encode encodes records, if it can into room, which is empty. The batch has the tail when the read has come so far.
-	encode(room []byte, b *s2.ReadBatch, last s2.EventID) ([]byte, error)
+	encode(room []byte, b *s2.RawBatch, last s2.EventID) ([]byte, error)
 	// send sends what encode has returned.
 	send(batch []byte) error
 	// idle says that the read goes on, and waits for records.
@@ -45,16 +44,19 @@ type batchOutput struct {
 	w        http.ResponseWriter
 	r        *http.Request
 	encoding s2.Encoding
+	packed   s2.Compression // of the encoded batch
 	sent     bool
 }
 
-func (o *batchOutput) encode(room []byte, b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
-	return b.AppendEncoded(room, o.encoding), nil
+func (o *batchOutput) encode(room []byte, b *s2.RawBatch, _ s2.EventID) ([]byte, error) {
+	batch, c := b.EncodeCompressed(room, o.encoding, s2.AnswerCompression(o.r.Header))
+	o.packed = c
+	return batch, nil
 }
 
 func (o *batchOutput) send(batch []byte) error {
 	o.sent = true
-	return sendAnswer(o.w, o.r, http.StatusOK, o.encoding.Media, batch)
+	return sendAnswer(o.w, o.r, http.StatusOK, o.encoding.Media, batch, o.packed)
 }
 
 func (o *batchOutput) idle(s2.Position) error { return nil }
@@ -76,7 +78,7 @@ type eventOutput struct {
 	encoding s2.Encoding
 }
 
-func (o *eventOutput) encode(room []byte, b *s2.ReadBatch, last s2.EventID) ([]byte, error) {
+func (o *eventOutput) encode(room []byte, b *s2.RawBatch, last s2.EventID) ([]byte, error) {
 	return s2.AppendBatchEvent(room, b, o.encoding, last), nil
 }
 
@@ -95,12 +97,12 @@ type frameOutput struct {
 	reconnect   func() bool // whether the client is advised to connect elsewhere
 }
 
-func (o *frameOutput) encode(room []byte, b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
+func (o *frameOutput) encode(room []byte, b *s2.RawBatch, _ s2.EventID) ([]byte, error) {
 	return b.EncodeFrame(room, o.compression, o.reconnect())
 }
 
 func (o *frameOutput) idle(tail s2.Position) error {
-	frame, err := o.encode(nil, &s2.ReadBatch{Tail: &tail}, s2.EventID{})
+	frame, err := o.encode(nil, &s2.RawBatch{Tail: &tail}, s2.EventID{})
 	if err != nil {
 		return err
 	}
@@ -114,16 +116,8 @@ func (o *frameOutput) fail(err error) { _ = o.send(s2.EncodeEnd(err)) }
 // lineOutput answers with lines, for people.
 type lineOutput struct{ *flow }
 
-func (o *lineOutput) encode(room []byte, b *s2.ReadBatch, _ s2.EventID) ([]byte, error) {
-	size := 0
-	for i := range b.Records {
-		size += 1 + len(b.Records[i].Body)
-	}
-	lines := slices.Grow(room, size)
-	for i := range b.Records {
-		lines = b.Records[i].AppendLine(lines, o.media)
-	}
-	return lines, nil
+func (o *lineOutput) encode(room []byte, b *s2.RawBatch, _ s2.EventID) ([]byte, error) {
+	return b.AppendLines(room, o.media), nil
 }
 
 // idle sends the head, so that the client knows that it follows. Lines have no place for a heartbeat.

@@ -76,6 +76,9 @@ func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s
 	if e.Media == s2.JSON || e.Media == s2.Events || e.Media == s2.Lines {
 		d.cost = 8 // Control characters become six times as long.
 	}
+	if d.encryption != nil {
+		d.cost++ // for the plaintext
+	}
 	d.memory = allowance{pool: h.Memory.Answers, shares: 1}
 	if d.single { // A short page costs another request, so only the encoded batch counts as its share.
 		d.memory.shares = int64(d.cost)
@@ -114,7 +117,7 @@ type reading struct {
 	ask    s2.Read
 	bounds *s2.Gatherer
 	out    output
-	cost   int // how many times the size of a record its answer takes in memory
+	cost   int // how many times its metered size a record takes at most, while it is gathered, encoded and compressed
 
 	dataOnly   bool            // commands are neither sent nor counted
 	single     bool            // the answer is one batch
@@ -196,9 +199,12 @@ func (d *reading) startOfLastData(ctx context.Context, tail uint64) (uint64, err
 	return s2.StartOfLastData(tail, d.ask.Start, func(from, end uint64, visit func(*s2.SequencedRecord)) (err error) {
 		for reached := (*s2.Position)(nil); from < end && reached == nil && err == nil; {
 			d.stream.Expect(end-from, math.MaxUint64)
-			_, reached, err = d.stream.Read(ctx, from, func(r s2.SequencedRecord) bool {
+			_, reached, err = d.stream.Read(ctx, from, func(r s2.RawRecord) bool {
+				if r.Headers.Len() > 1 { // It is no command, and its headers could take much memory.
+					r.Headers = s2.RawHeaders{}
+				}
 				if from = r.SeqNum + 1; from <= end {
-					visit(&r)
+					visit(new(r.Decode()))
 				}
 				return from < end
 			})

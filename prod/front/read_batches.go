@@ -21,6 +21,8 @@ const (
 	gatherFor = 2 * time.Second
 	// slowWrite is how long a write may take before its pass ends for others.
 	slowWrite = 50 * time.Millisecond
+	// gatheredSize is what a record takes in a batch and in its answer, beside its headers and body.
+	gatheredSize = 384
 )
 
 // catchUp sends records until the tail, which it returns, or until the read is complete.
@@ -54,26 +56,22 @@ func (d *reading) pass(ctx context.Context) (tail *s2.Position, need int64, err 
 	defer d.memory.giveBack()
 	records, bytes := d.bounds.Left()
 	d.stream.Expect(min(records, cmp.Or(d.perPass, records)), bytes)
-	var keyErr, sendErr error
+	var end passEnd
 	var taken uint64
-	next, tail, readErr := d.stream.Read(ctx, d.next, func(r s2.SequencedRecord) (ok bool) {
+	next, tail, readErr := d.stream.Read(ctx, d.next, func(r s2.RawRecord) (ok bool) {
 		if d.dataOnly {
 			if _, isCommand := r.Command(); isCommand {
 				d.next = r.SeqNum + 1
 				return true
 			}
 		}
-		if d.encryption != nil {
-			if ok, keyErr = d.decrypt(&r); !ok {
-				return false
-			}
-		}
-		if ok, need, sendErr = d.gather(ctx, r); !ok {
+		if ok, end = d.gather(ctx, r); !ok {
 			return false
 		}
 		taken++
 		return taken != d.perPass && !d.bounds.Done()
 	})
+	need, keyErr, sendErr := end.need, end.keyErr, end.sendErr
 	if taken == d.perPass {
 		d.perPass *= 2
 	} else if taken > 0 && tail == nil { // The pass was cut short.
@@ -98,22 +96,36 @@ func (d *reading) pass(ctx context.Context) (tail *s2.Position, need int64, err 
 	return tail, need, readErr
 }
 
+// passEnd is why a pass has not taken a record.
+type passEnd struct {
+	need            int64 // the record's memory
+	keyErr, sendErr error
+}
+
 // gather adds a record to the batch, after sending that if it is full or old. If the record is not
-// added, the pass ends.
-func (d *reading) gather(ctx context.Context, r s2.SequencedRecord) (added bool, need int64, err error) {
-	cost := int64(d.cost * r.MeteredSize())
-	for err == nil && d.writing == nil {
+// added, the pass ends. Until the record has its memory, nothing is allocated for it.
+func (d *reading) gather(ctx context.Context, r s2.RawRecord) (added bool, end passEnd) {
+	end.need = int64(d.cost*r.MeteredSize() + gatheredSize) // Its plaintext is shorter.
+	encrypted := d.encryption != nil
+	for end.sendErr == nil && d.writing == nil {
 		old := d.gathered > 0 && !d.single && time.Since(d.sentAt) >= gatherFor
-		switch {
-		case !old && d.memory.take(ctx, cost) && d.bounds.Add(r):
-			d.next, d.gathered = r.SeqNum+1, d.gathered+1
-			return true, 0, nil
-		case d.gathered == 0 || d.single || d.bounds.Done():
-			return false, cost, nil
+		hasMemory := !old && d.memory.take(ctx, end.need)
+		if hasMemory && encrypted {
+			if ok, err := d.decrypt(&r); !ok {
+				return false, passEnd{keyErr: err}
+			}
+			encrypted = false
 		}
-		err = d.sendDuringPass(ctx)
+		switch {
+		case hasMemory && d.bounds.Add(r):
+			d.next, d.gathered = r.SeqNum+1, d.gathered+1
+			return true, passEnd{}
+		case d.gathered == 0 || d.single || d.bounds.Done():
+			return false, end
+		}
+		end.sendErr = d.sendDuringPass(ctx)
 	}
-	return false, cost, err
+	return false, end
 }
 
 // sendDuringPass sends what is gathered. If the client is slow and others want the pass's chunks,

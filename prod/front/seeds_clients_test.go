@@ -86,8 +86,19 @@ func (s *seed) append() {
 
 var packer, _ = gzip.NewWriterLevel(nil, gzip.NoCompression) // The level is valid.
 
+// A record has manyHeaders if its body ends with headersMark.
+const manyHeaders, headersMark = 5000, "+h"
+
+// withHeaders returns a record's body. It spoils that if the headers are not those which the body announces.
+func withHeaders(body string, headers int) string {
+	if strings.HasSuffix(body, headersMark) != (headers == manyHeaders) {
+		return fmt.Sprintf("%d headers with %s", headers, body)
+	}
+	return body
+}
+
 func (s *seed) drawBatch(w *writer) (part []byte) {
-	records, size := 1+s.Below("further records", 3), 0
+	records, size, filling, headers := 1+s.Below("further records", 3), 0, "x", 0
 	switch s.Below("shape", 32) {
 	case 9, 10, 11:
 		records = 40
@@ -95,15 +106,24 @@ func (s *seed) drawBatch(w *writer) (part []byte) {
 		size = 6 << 10
 	case 16:
 		records, size = 1, steptest.Pick(s.Case, "size", 70<<10, 130<<10)
+	case 17: // JSON makes it six times as long.
+		records, size, filling = 1, 20<<10, "\x01"
+	case 18: // Decoded, they take sixteen times their metered size.
+		records, headers = 1, manyHeaders
 	}
+	if w.media == s2.Text {
+		headers = 0
+	}
+	pairs := strings.TrimSuffix(strings.Repeat(`["a",""],`, headers), ",")
 	var bodies, objects []string
 	for i := range records {
-		bodies = append(bodies, fmt.Sprint(w.prefix, len(w.sent)+i, strings.Repeat("x", size)))
-		objects = append(objects, `{"body":"`+bodies[i]+`"}`)
+		bodies = append(bodies, fmt.Sprint(w.prefix, len(w.sent)+i, strings.Repeat(filling, size), strings.Repeat(headersMark, min(headers, 1))))
+		objects = append(objects, `{"headers":[`+pairs+`],"body":"`+strings.ReplaceAll(bodies[i], "\x01", `\u0001`)+`"}`)
 	}
 	w.sent = append(w.sent, bodies...)
 	in := batch(bodies...)
-	if size == 0 && s.rarely("a fence") {
+	in.Records[0].Headers = slices.Repeat([]s2.Header{{Name: []byte("a")}}, headers)
+	if size == 0 && headers == 0 && s.rarely("a fence") {
 		in.Records[0].Record = s2.Command{Name: s2.Fence, Token: bodies[0]}.Record()
 	}
 	switch w.media {
@@ -273,7 +293,7 @@ func (r *reader) take(answer *http.Response, body []byte) (end error) {
 			return io.ErrUnexpectedEOF
 		}
 		for _, record := range b.Records {
-			r.got = append(r.got, string(record.Body))
+			r.got = append(r.got, withHeaders(string(record.Body), len(record.Headers)))
 		}
 	}
 	return end
@@ -281,13 +301,16 @@ func (r *reader) take(answer *http.Response, body []byte) (end error) {
 
 func (r *reader) takeJSON(text string) error {
 	var b struct {
-		Records []struct{ Body string }
+		Records []struct {
+			Headers [][2]string
+			Body    string
+		}
 		Code    s2.Code
 		Message string
 	}
 	err := json.Unmarshal([]byte(text), &b)
 	for _, record := range b.Records {
-		r.got = append(r.got, record.Body)
+		r.got = append(r.got, withHeaders(record.Body, len(record.Headers)))
 	}
 	if b.Code != "" {
 		return s2.Errorf(b.Code, "%s", b.Message)
@@ -320,7 +343,7 @@ func (r *reader) check(stored []s2.SequencedRecord) (err error) {
 		return errors.New("it outlives the trust in its token")
 	}
 	if r.media == s2.Text {
-		stored = slices.DeleteFunc(slices.Clone(stored), func(r s2.SequencedRecord) bool { return len(r.Headers) > 0 })
+		stored = slices.DeleteFunc(slices.Clone(stored), func(r s2.SequencedRecord) bool { return len(r.Headers) == 1 })
 	}
 	indexOf := func(seqNum int) int {
 		i, _ := slices.BinarySearchFunc(stored, seqNum, func(r s2.SequencedRecord, n int) int { return int(r.SeqNum) - n })

@@ -102,9 +102,9 @@ func (o *seedStream) Tail(ctx context.Context) (s2.Position, error) {
 }
 
 // Read may be slow, fail or lose its stream at each record.
-func (o *seedStream) Read(ctx context.Context, from uint64, take func(s2.SequencedRecord) bool) (uint64, *s2.Position, error) {
+func (o *seedStream) Read(ctx context.Context, from uint64, take func(s2.RawRecord) bool) (uint64, *s2.Position, error) {
 	var failed error
-	next, tail, err := o.Stream.Read(ctx, from, func(r s2.SequencedRecord) bool {
+	next, tail, err := o.Stream.Read(ctx, from, func(r s2.RawRecord) bool {
 		failed = o.seed.ask(ctx, "read")
 		if o.term.Err() != nil {
 			failed = errTestMove

@@ -293,12 +293,12 @@ func (s *seed) checkAnswers() {
 	for name := range s.tails {
 		stream, err := s.store.Open(s.Context(), front.Address{Basin: basin, Stream: name}, front.ToRead)
 		s.must(err)
-		_, _, err = stream.Read(s.Context(), 0, func(r s2.SequencedRecord) bool {
+		_, _, err = stream.Read(s.Context(), 0, func(r s2.RawRecord) bool {
 			if s.key != nil {
-				r.Record, err = encrypt.New(s.key, basin, name).Decrypt(r.Record)
+				r, err = encrypt.New(s.key, basin, name).Decrypt(r)
 				s.must(err)
 			}
-			stored[name] = append(stored[name], r)
+			stored[name] = append(stored[name], r.Decode())
 			return true
 		})
 		s.must(err)

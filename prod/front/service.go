@@ -108,7 +108,7 @@ type Stream interface {
 	// the moment or until take returns false. It returns the sequence number of the next record,
 	// and the tail if the read has come so far. Records that were trimmed are passed over. The
 	// bytes of a record do not change after the call.
-	Read(ctx context.Context, from uint64, take func(s2.SequencedRecord) bool) (next uint64, tail *s2.Position, err error)
+	Read(ctx context.Context, from uint64, take func(s2.RawRecord) bool) (next uint64, tail *s2.Position, err error)
 
 	// Await returns once a record has this sequence number or a higher one, or ctx has ended.
 	Await(ctx context.Context, seqNum uint64) error

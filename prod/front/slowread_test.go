@@ -24,8 +24,8 @@ func (s slowStore) Open(ctx context.Context, at front.Address, p front.Purpose) 
 
 type slowStoreStream struct{ front.Stream }
 
-func (s slowStoreStream) Read(ctx context.Context, from uint64, take func(s2.SequencedRecord) bool) (uint64, *s2.Position, error) {
-	return s.Stream.Read(ctx, from, func(r s2.SequencedRecord) bool {
+func (s slowStoreStream) Read(ctx context.Context, from uint64, take func(s2.RawRecord) bool) (uint64, *s2.Position, error) {
+	return s.Stream.Read(ctx, from, func(r s2.RawRecord) bool {
 		time.Sleep(time.Second)
 		return take(r)
 	})

@@ -150,7 +150,7 @@ func (p *limitedPair) postBatch(size int) outcome {
 func (p *limitedPair) stored() (bodies []string) {
 	stream, err := p.store.Open(p.t.Context(), front.Address{Basin: basin, Stream: "x"}, front.ToRead)
 	if err == nil {
-		_, _, err = stream.Read(p.t.Context(), 0, func(r s2.SequencedRecord) bool { bodies = append(bodies, string(r.Body)); return true })
+		_, _, err = stream.Read(p.t.Context(), 0, func(r s2.RawRecord) bool { bodies = append(bodies, string(r.Body)); return true })
 	}
 	if err != nil {
 		p.t.Error(err)

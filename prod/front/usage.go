@@ -69,7 +69,7 @@ type countedOutput struct {
 	basin string
 }
 
-func (o *countedOutput) encode(room []byte, b *s2.ReadBatch, last s2.EventID) ([]byte, error) {
+func (o *countedOutput) encode(room []byte, b *s2.RawBatch, last s2.EventID) ([]byte, error) {
 	bytes := 0
 	for i := range b.Records {
 		bytes += b.Records[i].MeteredSize()

@@ -65,9 +65,9 @@ func hasOtherKey(r *http.Request, at Address, s openStream, tail uint64) (other 
 	for back := uint64(1); back <= min(tail, keyTestRecords) && isCommand && err == nil; back++ {
 		s.Expect(1, math.MaxUint64)
 		isCommand = false
-		_, _, err = s.Read(ctx, tail-back, func(last s2.SequencedRecord) bool {
+		_, _, err = s.Read(ctx, tail-back, func(last s2.RawRecord) bool {
 			_, isCommand = last.Command()
-			_, failed := encryption.Decrypt(last.Record)
+			_, failed := encryption.Decrypt(last)
 			other = errors.Is(failed, encrypt.ErrWrongKey)
 			return false
 		})

@@ -75,15 +75,18 @@ var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
 // Compress compresses a body, if that makes it shorter. It returns how the result is
 // compressed.
-func (c Compression) Compress(body []byte) ([]byte, Compression) {
+func (c Compression) Compress(body []byte) ([]byte, Compression) { return c.compress(body, len(body)) }
+
+// compress is Compress with an upper estimate of the result's length.
+func (c Compression) compress(body []byte, expected int) ([]byte, Compression) {
 	if c == NoCompression || len(body) < minCompressed {
 		return body, NoCompression
 	}
-	var packed []byte
+	packed := make([]byte, 0, min(len(body), expected)+minCompressed)
 	if c == Zstd {
-		packed = zstdEncoder().EncodeAll(body, nil)
+		packed = zstdEncoder().EncodeAll(body, packed)
 	} else {
-		packed = compressGzip(body)
+		packed = compressGzip(body, packed)
 	}
 	if len(packed) >= len(body) {
 		return body, NoCompression
@@ -91,10 +94,10 @@ func (c Compression) Compress(body []byte) ([]byte, Compression) {
 	return packed, c
 }
 
-func compressGzip(body []byte) []byte {
-	var out bytes.Buffer
+func compressGzip(body, room []byte) []byte {
+	out := bytes.NewBuffer(room)
 	w := gzipWriters.Get().(*gzip.Writer)
-	w.Reset(&out)
+	w.Reset(out)
 	_, err := w.Write(body)
 	if err = errors.Join(err, w.Close()); err != nil {
 		panic(err) // A buffer takes everything.

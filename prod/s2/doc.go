@@ -29,6 +29,7 @@
 //
 //	file                       what of the interface
 //	record, command, message   records, what is appended, what is read
+//	raw, cost                  records whose headers stay encoded, and what decoding the others takes
 //	json, protobuf             how these are written
 //	line                       records on lines, for curl
 //	encoding, compression      what a request's headers say of its body and its answer

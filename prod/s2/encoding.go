@@ -160,16 +160,25 @@ func (a *AppendAck) Encode(e Encoding) []byte {
 
 // Encode returns the batch as a body, or as that of a frame. Bytes that are no
 // UTF-8 are told as U+FFFD, unless the encoding is base64 or protobuf.
-func (b *ReadBatch) Encode(e Encoding) []byte { return b.AppendEncoded(nil, e) }
+func (b *ReadBatch) Encode(e Encoding) []byte { return b.Raw().AppendEncoded(nil, e) }
 
-// AppendEncoded appends what Encode returns.
-func (b *ReadBatch) AppendEncoded(dst []byte, e Encoding) []byte {
+// AppendEncoded appends what ReadBatch.Encode returns.
+func (b *RawBatch) AppendEncoded(dst []byte, e Encoding) []byte {
 	switch {
 	case e.isProto():
 		return b.appendProto(slices.Grow(dst, b.protoSize()))
 	case e.Base64:
-		return b.appendJSON(dst, appendBase64)
+		return b.appendJSON(dst, asBase64)
 	default:
-		return b.appendJSON(dst, appendText)
+		return b.appendJSON(dst, asText)
 	}
+}
+
+// EncodeCompressed is AppendEncoded to an empty room, followed by Compress.
+func (b *RawBatch) EncodeCompressed(room []byte, e Encoding, c Compression) ([]byte, Compression) {
+	body := b.AppendEncoded(room, e)
+	if c == NoCompression {
+		return body, c
+	}
+	return c.compress(body, b.jsonRoom()) // What escapes have added compresses well.
 }

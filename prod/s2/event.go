@@ -52,11 +52,11 @@ func LastEventID(h http.Header) (*EventID, error) {
 
 // EncodeBatchEvent returns the event of a batch with at least one record.
 func EncodeBatchEvent(b *ReadBatch, e Encoding, id EventID) []byte {
-	return AppendBatchEvent(nil, b, e, id)
+	return AppendBatchEvent(nil, b.Raw(), e, id)
 }
 
 // AppendBatchEvent appends what EncodeBatchEvent returns.
-func AppendBatchEvent(dst []byte, b *ReadBatch, e Encoding, id EventID) []byte {
+func AppendBatchEvent(dst []byte, b *RawBatch, e Encoding, id EventID) []byte {
 	const head = 96
 	dst = append(id.appendTo(append(slices.Grow(dst, head+b.jsonRoom()), "event: batch\nid: "...)), "\ndata: "...)
 	return append(b.AppendEncoded(dst, Encoding{Base64: e.Base64}), "\n\n"...)

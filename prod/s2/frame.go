@@ -43,12 +43,15 @@ func EncodeFrame(message []byte, c Compression, reconnect bool) ([]byte, error) 
 	return append(beginFrame(nil, len(body), c, reconnect), body...), nil
 }
 
-// EncodeFrame returns the frame of a batch. Without compression it copies each record only once, into room if that is large enough.
-func (b *ReadBatch) EncodeFrame(room []byte, c Compression, reconnect bool) ([]byte, error) {
-	if size := b.protoSize(); c == NoCompression && size <= maxFrameBody {
-		return b.appendProto(beginFrame(room, size, c, reconnect)), nil
+// EncodeFrame returns the frame of a batch. It writes the message into room, if that is large enough. A
+// compressed frame has memory of its own.
+func (b *RawBatch) EncodeFrame(room []byte, c Compression, reconnect bool) ([]byte, error) {
+	size := b.protoSize()
+	frame := b.appendProto(beginFrame(room, size, NoCompression, reconnect))
+	if c == NoCompression && size <= maxFrameBody {
+		return frame, nil
 	}
-	return EncodeFrame(b.encodeProto(), c, reconnect)
+	return EncodeFrame(frame[frameHead:], c, reconnect)
 }
 
 // beginFrame returns the head of a frame, with room for its body.

@@ -11,7 +11,7 @@ type Gatherer struct {
 	ended        bool    // a record was beyond the bounds
 	had          EventID // including what the current batch holds
 
-	batch ReadBatch
+	batch RawBatch
 	size  int // metered bytes in batch
 	proto int // bytes of batch's records in a message
 }
@@ -30,7 +30,7 @@ func (r Read) Gather() *Gatherer {
 // Add takes the next record. It does not if the batch is full: take the batch then,
 // and add the record again. Nor does it if the record is beyond the read's bounds:
 // the Gatherer is Done then.
-func (g *Gatherer) Add(r SequencedRecord) bool {
+func (g *Gatherer) Add(r RawRecord) bool {
 	size := r.MeteredSize()
 	if g.EndsBefore(r.Timestamp, size) {
 		return false
@@ -62,7 +62,7 @@ func (g *Gatherer) Left() (records, bytes uint64) { return g.count, g.bytes }
 
 // Batch returns the records that are gathered, and begins the next batch. last says
 // how far the read has come with them.
-func (g *Gatherer) Batch() (b ReadBatch, last EventID) {
-	b, g.batch, g.size, g.proto = g.batch, ReadBatch{}, 0, 0
+func (g *Gatherer) Batch() (b RawBatch, last EventID) {
+	b, g.batch, g.size, g.proto = g.batch, RawBatch{}, 0, 0
 	return b, g.had
 }

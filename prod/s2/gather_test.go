@@ -3,8 +3,8 @@ package s2
 import "testing"
 
 // Three records of 10 metered bytes, at 100, 101 and 102.
-var three = []SequencedRecord{
-	{Position{5, 100}, Record{Body: text("aa")}}, {Position{6, 101}, Record{Body: text("bb")}}, {Position{7, 102}, Record{Body: text("cc")}},
+var three = []RawRecord{
+	{Position: Position{5, 100}, Body: text("aa")}, {Position: Position{6, 101}, Body: text("bb")}, {Position: Position{7, 102}, Body: text("cc")},
 }
 
 func TestTheBoundsOfARead(t *testing.T) {
@@ -92,7 +92,7 @@ func TestBatchesHoldWhatTheyMay(t *testing.T) {
 		times  int
 	}{{Record{}, 2500}, {body(1000), 3000}, {body(400_000), 7}, {Record{Headers: slicesOf(tiny, 260)}, 3000}, {body(MaxBatchSize - 8), 3}, {Record{}, 1}} {
 		for range run.times {
-			next := SequencedRecord{Position{SeqNum: sent, Timestamp: ^uint64(0)}, run.record}
+			next := (&SequencedRecord{Position{SeqNum: sent, Timestamp: ^uint64(0)}, run.record}).Raw()
 			sent++
 			if g.Add(next) {
 				continue

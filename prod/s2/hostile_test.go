@@ -32,7 +32,7 @@ func TestSmallBodiesTakeLittleMemory(t *testing.T) {
 	headers := func(n int, one string) string {
 		return `{"records":[{"headers":[` + strings.TrimSuffix(strings.Repeat(one+",", n), ",") + `]}]}`
 	}
-	_, most, err := decodeUnpacked(headers((MaxBatchSize-8)/5, `["a","bc"]`), Encoding{})
+	_, most, err := decodeUnpacked(headers((MaxBatchSize-8)/3, `["a",""]`), Encoding{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -47,6 +48,11 @@ func FuzzAnswersEqualThoseOfEncodingJSON(f *testing.F) {
 			r.Body, r.Headers = toUTF8(r.Body), slices.Repeat([]Header{{Name: toUTF8(name), Value: toUTF8(body)}}, len(r.Headers))
 			valid.Records = append(valid.Records, r)
 		}
+		for _, n := range []notation{asText, asBase64} {
+			if written := n.append(nil, body); len(written) > n.room(body)+len(`""`) {
+				t.Errorf("%s has room for %d bytes", written, n.room(body))
+			}
+		}
 		ack := AppendAck{Start: at, End: Position{SeqNum: 1}, Tail: Position{Timestamp: 2}}
 		for _, pair := range [][2][]byte{
 			{batch.Encode(Encoding{Media: JSON}), answerAsJSON[string](&valid)},
@@ -70,7 +76,8 @@ func TestEveryByteIsEscapedAtEveryPlace(t *testing.T) {
 		for at := range 19 {
 			value := []byte("0123456789 abcdefg~")
 			value[at] = byte(c)
-			if got, want := appendText([]byte(":"), value), appendEscaped([]byte(":"), value); string(got) != string(want) {
+			want, _ := jsontext.AppendQuote([]byte(":"), value) // It reports a byte that it has replaced.
+			if got := asText.append([]byte(":"), value); string(got) != string(want) {
 				t.Fatalf("%q is written as %s, want %s", value, got, want)
 			}
 		}
@@ -82,8 +89,34 @@ func TestASequenceThatBreaksOffIsReplacedOnce(t *testing.T) {
 		"\xe2\x82": "?", "a\xe2\x82b": "a?b", "\xf0\x9f\x98\xe2\x82\xac": "?€", "\xff\xff": "??", "\x80\x80": "??",
 		"\xed\xa0\x80": "???", "\xc0\xaf": "??", "\xe2\xe2\x82": "??", "\ufffd\x82": "??", "\xe2\x82\u2028": `?\u2028`,
 	} {
-		if got := strings.ReplaceAll(string(appendText(nil, []byte(value))), "\ufffd", "?"); got != `"`+want+`"` {
+		if got := strings.ReplaceAll(string(asText.append(nil, []byte(value))), "\ufffd", "?"); got != `"`+want+`"` {
 			t.Errorf("%q is written as %s, want %s", value, got, want)
 		}
 	}
+}
+
+func encodeHeaders[T jsonBytes](headers []Header) [][]T {
+	value := func(b []byte) T {
+		if b == nil {
+			b = []byte{} // A nil []byte would be null in JSON.
+		}
+		return T(b)
+	}
+	var pairs [][]T
+	for _, h := range headers {
+		pairs = append(pairs, []T{value(h.Name), value(h.Value)})
+	}
+	return pairs
+}
+
+// toUTF8 puts one U+FFFD in place of each sequence that breaks off, and of each byte that begins none.
+func toUTF8(value []byte) (valid []byte) {
+	for len(value) > 0 {
+		r, n := utf8.DecodeRune(value)
+		for r == utf8.RuneError && n < len(value) && !utf8.FullRune(value[:n+1]) {
+			n++
+		}
+		valid, value = utf8.AppendRune(valid, r), value[n:]
+	}
+	return valid
 }

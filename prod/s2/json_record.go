@@ -2,6 +2,7 @@ package s2
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	jsonv2 "github.com/go-json-experiment/json"
@@ -65,26 +66,14 @@ func unmarshalBatch[T jsonBytes](body []byte) (sent jsonAppendInput[T], err erro
 var onlyKnownFields = jsonv2.RejectUnknownMembers(true)
 
 func decodeHeaders[T jsonBytes](pairs [][]T) ([]Header, error) {
-	var headers []Header
 	for i, pair := range pairs {
 		if len(pair) != 2 {
 			return nil, fmt.Errorf("header %d has %d strings: it must be a pair, [name, value]", i, len(pair))
 		}
+	}
+	headers := slices.Grow([]Header(nil), len(pairs))
+	for _, pair := range pairs {
 		headers = append(headers, Header{Name: []byte(pair[0]), Value: []byte(pair[1])})
 	}
 	return headers, nil
-}
-
-func encodeHeaders[T jsonBytes](headers []Header) [][]T {
-	value := func(b []byte) T {
-		if b == nil {
-			b = []byte{} // A nil []byte would be null in JSON.
-		}
-		return T(b)
-	}
-	var pairs [][]T
-	for _, h := range headers {
-		pairs = append(pairs, []T{value(h.Name), value(h.Value)})
-	}
-	return pairs
 }

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"unicode/utf8"
 
 	"nova/internal/linefile"
 )
@@ -20,6 +18,8 @@ import (
 type LineReader struct {
 	// Base64 says that the fields body and headers of Lines are in base64. Set it before the first Next.
 	Base64 bool
+	// Decoding is asked for the DecodingSize of a line that has unusually many headers.
+	Decoding Room
 
 	numbered bool // a line had a sequence number
 	lines    *linefile.Reader
@@ -83,6 +83,9 @@ func (l *LineReader) Next() (AppendRecord, error) {
 	if err != nil {
 		return AppendRecord{}, err
 	}
+	if err := l.askForHeaders(line); err != nil {
+		return AppendRecord{}, err
+	}
 	var r AppendRecord
 	if l.media == Text {
 		r.Body = line
@@ -95,6 +98,16 @@ func (l *LineReader) Next() (AppendRecord, error) {
 		return AppendRecord{}, l.refuse(max(len(line), r.MeteredSize()), Errorf(CodeInvalid, "line %d: %v", l.lines.Number(), err))
 	}
 	return r, nil
+}
+
+func (l *LineReader) askForHeaders(line []byte) error {
+	if l.media == Text {
+		return nil
+	}
+	if size := DecodingSize(line, Encoding{Media: Lines}); size > fewElements*len(line) {
+		return l.Decoding.ask(size)
+	}
+	return nil
 }
 
 // line returns the next line without its newline, in memory of its own.
@@ -190,26 +203,6 @@ func (j *jsonLine) fromBase64() (err error) {
 		}
 	}
 	return err
-}
-
-// AppendLine appends the record as a line of Text, which is its body, or of Lines.
-func (r *SequencedRecord) AppendLine(dst []byte, m Media) []byte {
-	if m == Text {
-		return append(append(dst, r.Body...), '\n')
-	}
-	line := jsonLine{SeqNum: &r.SeqNum, Timestamp: &r.Timestamp}
-	if utf8.Valid(r.Body) {
-		line.Body = new(string(r.Body))
-	} else {
-		line.Base64 = r.Body
-	}
-	binary := slices.ContainsFunc(r.Headers, func(h Header) bool { return !utf8.Valid(h.Name) || !utf8.Valid(h.Value) })
-	if binary {
-		line.Base64Headers = encodeHeaders[[]byte](r.Headers)
-	} else {
-		line.Headers = encodeHeaders[string](r.Headers)
-	}
-	return append(append(dst, encodeJSON(line)...), '\n')
 }
 
 // LinesAck answers an append of lines.

@@ -95,7 +95,7 @@ func DecodeReadBatch(message []byte) (ReadBatch, error) {
 	return batch, protoError("a batch of records", err)
 }
 
-func (b *ReadBatch) protoSize() int {
+func (b *RawBatch) protoSize() int {
 	size := 0
 	for i := range b.Records {
 		size += bytesSize(b.Records[i].protoSize())
@@ -106,9 +106,7 @@ func (b *ReadBatch) protoSize() int {
 	return size
 }
 
-func (b *ReadBatch) encodeProto() []byte { return b.appendProto(make([]byte, 0, b.protoSize())) }
-
-func (b *ReadBatch) appendProto(dst []byte) []byte {
+func (b *RawBatch) appendProto(dst []byte) []byte {
 	for i := range b.Records {
 		r := &b.Records[i]
 		dst = r.appendProto(appendLength(dst, 1, r.protoSize()))

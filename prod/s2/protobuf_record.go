@@ -67,19 +67,6 @@ func (r *Record) protoSize() int {
 	return size
 }
 
-// appendProto appends the headers as fields of the given number, and the body as
-// the next field.
-func (r *Record) appendProto(dst []byte, headers protowire.Number) []byte {
-	for i := range r.Headers {
-		h := &r.Headers[i]
-		dst = h.appendProto(appendLength(dst, headers, h.protoSize()))
-	}
-	if len(r.Body) > 0 {
-		dst = appendBytes(dst, headers+1, r.Body)
-	}
-	return dst
-}
-
 var appendRecordFields = []protowire.Type{wireNumber, wireBytes, wireBytes}
 
 func (r *AppendRecord) decodeProto(message []byte) error {
@@ -111,7 +98,14 @@ func (r *AppendRecord) appendProto(dst []byte) []byte {
 	if r.Timestamp != nil {
 		dst = appendNumber(dst, 1, *r.Timestamp)
 	}
-	return r.Record.appendProto(dst, 2)
+	for i := range r.Headers {
+		h := &r.Headers[i]
+		dst = h.appendProto(appendLength(dst, 2, h.protoSize()))
+	}
+	if len(r.Body) > 0 {
+		dst = appendBytes(dst, 3, r.Body)
+	}
+	return dst
 }
 
 var sequencedRecordFields = []protowire.Type{wireNumber, wireNumber, wireBytes, wireBytes}
@@ -135,10 +129,21 @@ func (r *SequencedRecord) decodeProto(message []byte) error {
 	})
 }
 
-func (r *SequencedRecord) protoSize() int {
-	return r.Position.protoSize() + r.Record.protoSize()
+func (r *RawRecord) protoSize() int {
+	size := r.Position.protoSize() + int(r.Headers.proto)
+	if len(r.Body) > 0 {
+		size += bytesSize(len(r.Body))
+	}
+	return size
 }
 
-func (r *SequencedRecord) appendProto(dst []byte) []byte {
-	return r.Record.appendProto(r.Position.appendProto(dst), 3)
+func (r *RawRecord) appendProto(dst []byte) []byte {
+	dst = r.Position.appendProto(dst)
+	for h := range r.Headers.all() {
+		dst = h.appendProto(appendLength(dst, 3, h.protoSize()))
+	}
+	if len(r.Body) > 0 {
+		dst = appendBytes(dst, 4, r.Body)
+	}
+	return dst
 }

@@ -132,7 +132,7 @@ func TestTheProtobufLibraryAgrees(t *testing.T) {
 		for _, c := range []struct {
 			d       protoreflect.MessageDescriptor
 			message []byte
-		}{{input, in.EncodeProto()}, {ack, a.encodeProto()}, {batch, b.encodeProto()}} {
+		}{{input, in.EncodeProto()}, {ack, a.encodeProto()}, {batch, b.Raw().appendProto([]byte{})}} {
 			m := dynamicpb.NewMessage(c.d)
 			if err := (proto.UnmarshalOptions{}).Unmarshal(c.message, m); err != nil {
 				t.Fatalf("%s: the library does not read % x: %v", c.d.Name(), c.message, err)
@@ -145,7 +145,7 @@ func TestTheProtobufLibraryAgrees(t *testing.T) {
 		if got, err := DecodeAppendInput(in.EncodeProto(), Encoding{Media: Session}); err != nil || !cmp.Equal(got, in) {
 			t.Fatalf("%v\n%s", err, cmp.Diff(in, got))
 		}
-		if got, err := DecodeReadBatch(b.encodeProto()); err != nil || !cmp.Equal(got, b) {
+		if got, err := DecodeReadBatch(b.Encode(Encoding{Media: Protobuf})); err != nil || !cmp.Equal(got, b) {
 			t.Fatalf("%v\n%s", err, cmp.Diff(b, got))
 		}
 		if got, err := DecodeAppendAck(a.encodeProto()); err != nil || got != a {
@@ -185,7 +185,7 @@ func FuzzDecodeProto(f *testing.F) {
 			}
 		}
 		if b, err := DecodeReadBatch(message); err == nil {
-			if again, err := DecodeReadBatch(b.encodeProto()); err != nil || !cmp.Equal(b, again, emptyIsNil) {
+			if again, err := DecodeReadBatch(b.Encode(Encoding{Media: Protobuf})); err != nil || !cmp.Equal(b, again, emptyIsNil) {
 				t.Errorf("%v\n%s", err, cmp.Diff(b, again))
 			}
 		}

@@ -101,12 +101,17 @@ type SequencedRecord struct {
 
 // MeteredSize is a record's size as every limit of the interface counts it.
 func (r *Record) MeteredSize() int {
-	size := 8 + len(r.Body)
-	for _, h := range r.Headers {
-		size += 2 + len(h.Name) + len(h.Value)
+	size := recordMetered + len(r.Body)
+	for i := range r.Headers {
+		size += r.Headers[i].meteredSize()
 	}
 	return size
 }
+
+// recordMetered is the metered size of an empty record.
+const recordMetered = 8
+
+func (h *Header) meteredSize() int { return 2 + len(h.Name) + len(h.Value) }
 
 // check says why a record cannot be appended.
 func (r *Record) check() error {

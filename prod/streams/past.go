@@ -79,7 +79,7 @@ func (s *pastStream) Await(ctx context.Context, _ uint64) error {
 	return ctx.Err()
 }
 
-func (s *pastStream) Read(ctx context.Context, next uint64, take func(s2.SequencedRecord) bool) (_ uint64, _ *s2.Position, err error) {
+func (s *pastStream) Read(ctx context.Context, next uint64, take func(s2.RawRecord) bool) (_ uint64, _ *s2.Position, err error) {
 	tail, _ := s.Tail(ctx) // It never fails.
 	for next < tail.SeqNum {
 		before := next

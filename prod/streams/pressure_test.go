@@ -125,7 +125,7 @@ func testAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
 	if err := b.DeleteStream(t.Context(), front.Address{Basin: basinName, Stream: "s"}, ""); err != nil {
 		t.Fatal(err)
 	}
-	pending, err := open.star.Appender(open.known.id).Add(t.Context(), daemon.Batch{Records: []daemon.Record{{Record: text("b").Record}}})
+	pending, err := open.star.Appender(open.known.id).Add(t.Context(), daemon.Batch{Records: []s2.SequencedRecord{{Record: text("b").Record}}})
 	if err != nil {
 		t.Fatal(err)
 	}

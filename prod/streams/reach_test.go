@@ -243,7 +243,7 @@ func (g *stage) changes(route string, in setting, before map[string]string) (pat
 	if !strings.HasSuffix(route, "/records") && g.s.Star(core.Standard).Acknowledged(named.ID).Next <= from {
 		return patterns // This saves thousands of reads.
 	}
-	_, _, err := g.open(g.s, target, front.ToRead).Read(g.t.Context(), from, func(r s2.SequencedRecord) bool {
+	_, _, err := g.open(g.s, target, front.ToRead).Read(g.t.Context(), from, func(r s2.RawRecord) bool {
 		verb := "append to"
 		if command, ok := r.Command(); ok {
 			verb = command.Name

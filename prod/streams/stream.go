@@ -91,7 +91,7 @@ const readWithin = 5 * time.Second
 func (s *stream) Expect(records, bytes uint64) { s.page = daemon.Page{Records: records, Bytes: bytes} }
 
 // Read reads from the star's memory what it has, and the rest by the refs.
-func (s *stream) Read(ctx context.Context, from uint64, take func(s2.SequencedRecord) bool) (uint64, *s2.Position, error) {
+func (s *stream) Read(ctx context.Context, from uint64, take func(s2.RawRecord) bool) (uint64, *s2.Position, error) {
 	tail, err := s.tailToRead(ctx)
 	if err != nil {
 		return from, nil, err
@@ -158,7 +158,7 @@ func (s *stream) Seek(ctx context.Context, timestamp uint64) (uint64, error) {
 	from = max(from, s.star.Seek(s.known.id, timestamp))
 	found := *s                          // The request itself has not read anything yet.
 	found.page = daemon.Page{Records: 1} // which fetches one chunk
-	next, tail, err := found.Read(ctx, from, func(r s2.SequencedRecord) bool { return r.Timestamp < timestamp })
+	next, tail, err := found.Read(ctx, from, func(r s2.RawRecord) bool { return r.Timestamp < timestamp })
 	if err == nil && tail != nil {
 		next = tail.SeqNum
 	}
@@ -311,7 +311,7 @@ func (a *appender) again(ctx context.Context, batch daemon.Batch, refused error)
 
 // batch is a batch with the timestamps that the stream's configuration gives it.
 func (a *appender) batch(in *s2.AppendInput) (daemon.Batch, error) {
-	b := daemon.Batch{Records: make([]daemon.Record, len(in.Records)), Skip: in.Skip}
+	b := daemon.Batch{Records: make([]s2.SequencedRecord, len(in.Records)), Skip: in.Skip}
 	if in.MatchSeqNum != nil {
 		b.Condition.HasNext, b.Condition.Next = true, *in.MatchSeqNum
 	}
@@ -332,7 +332,7 @@ func (a *appender) batch(in *s2.AppendInput) (daemon.Batch, error) {
 			timestamp = min(*r.Timestamp, arrival)
 		}
 		last = max(last, timestamp)
-		b.Records[i] = daemon.Record{Position: s2.Position{Timestamp: last}, Record: r.Record}
+		b.Records[i] = s2.SequencedRecord{Position: s2.Position{Timestamp: last}, Record: r.Record}
 	}
 	return b, nil
 }

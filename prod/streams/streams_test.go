@@ -127,7 +127,7 @@ func dated(body string, timestamp uint64) s2.AppendRecord {
 // read reads a stream from a number to its tail.
 func (f *fleet) read(s front.Stream, from uint64) (bodies []string) {
 	f.t.Helper()
-	next, tail, err := s.Read(f.t.Context(), from, func(r s2.SequencedRecord) bool {
+	next, tail, err := s.Read(f.t.Context(), from, func(r s2.RawRecord) bool {
 		bodies = append(bodies, string(r.Body))
 		return true
 	})

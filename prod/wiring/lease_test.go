@@ -80,7 +80,7 @@ func withholdRenewals(t *testing.T, sharedMemory int64) {
 	leader := star.Leader()
 	for second := range 60 {
 		withheld.on.Store(second < 20)
-		pending, err := star.Append(ctx, id, daemon.Batch{Records: make([]daemon.Record, 1)})
+		pending, err := star.Append(ctx, id, daemon.Bodies(nil))
 		must(err)
 		_, err = pending.Wait(ctx)
 		must(err)

@@ -89,7 +89,7 @@ func (f *fixture) open() (*daemon.Cluster, *daemon.Session) {
 func (f *fixture) read(session *daemon.Session, s *stream) (got []s2.SequencedRecord, err error) {
 	id, err := session.Lookup(f.t.Context(), format0.Basin(s.Bucket), s.Name)
 	must(f.t, err)
-	_, err = session.Read(f.t.Context(), id, s.First, 0, func(r *daemon.Record) error { got = append(got, *r); return nil })
+	_, err = session.Read(f.t.Context(), id, s.First, 0, func(r *daemon.Record) error { got = append(got, r.Decode()); return nil })
 	return got, err
 }
 

@@ -159,7 +159,8 @@ func (p *peer) state(c *steptest.Case, name Name) streamState {
 	must(c, err)
 	s := streamState{exists: true, settings: settingsOf(config), records: map[uint64]recordState{}}
 	s.encrypted = stream.(front.Encryptable).Cipher() != ""
-	s.tail, _, err = stream.Read(ctx, 0, func(r s2.SequencedRecord) bool {
+	s.tail, _, err = stream.Read(ctx, 0, func(raw s2.RawRecord) bool {
+		r := raw.Decode()
 		var key byte
 		_, isCommand := r.Command()
 		for readable := isCommand || !s.encrypted; !readable && key < 2; {

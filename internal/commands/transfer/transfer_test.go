@@ -80,9 +80,9 @@ type damaged struct {
 
 func (d damaged) Cipher() string { return d.Stream.(front.Encryptable).Cipher() }
 
-func (d damaged) Read(ctx context.Context, from uint64, take func(s2.SequencedRecord) bool) (uint64, *s2.Position, error) {
+func (d damaged) Read(ctx context.Context, from uint64, take func(s2.RawRecord) bool) (uint64, *s2.Position, error) {
 	var failed error
-	next, tail, err := d.Stream.Read(ctx, from, func(r s2.SequencedRecord) bool {
+	next, tail, err := d.Stream.Read(ctx, from, func(r s2.RawRecord) bool {
 		for i, lost := range d.lost {
 			switch {
 			case r.SeqNum < lost[0] || r.SeqNum > lost[1]:

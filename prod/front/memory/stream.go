@@ -29,7 +29,7 @@ type stream struct {
 
 	mu      sync.Mutex
 	config  s2.StreamConfig
-	records []s2.SequencedRecord // the first has sequence number 0
+	records []s2.RawRecord // the first has sequence number 0
 	token   string
 	trims   []trim
 	deleted bool
@@ -114,7 +114,8 @@ func (s *stream) append(in *s2.AppendInput) (s2.AppendAck, error) {
 		if last, err = s.timestamp(r.Timestamp, last); err != nil {
 			return s2.AppendAck{}, s2.Errorf(s2.CodeInvalid, "record %d: %v", i, err)
 		}
-		records = append(records, s2.SequencedRecord{Position: s2.Position{SeqNum: uint64(len(records)), Timestamp: last}, Record: r.Record})
+		stored := s2.SequencedRecord{Position: s2.Position{SeqNum: uint64(len(records)), Timestamp: last}, Record: r.Record}
+		records = append(records, stored.Raw())
 	}
 	s.records = records
 	for _, r := range records[old.SeqNum:] {
@@ -173,7 +174,7 @@ func (o *open) Seek(_ context.Context, timestamp uint64) (uint64, error) {
 	return max(uint64(at), min(o.first(), uint64(len(o.records)))), o.check()
 }
 
-func (o *open) Read(ctx context.Context, from uint64, take func(s2.SequencedRecord) bool) (uint64, *s2.Position, error) {
+func (o *open) Read(ctx context.Context, from uint64, take func(s2.RawRecord) bool) (uint64, *s2.Position, error) {
 	for {
 		o.mu.Lock()
 		err, tail, first := o.check(), o.tail(), o.first()

@@ -120,27 +120,33 @@ func (s *Stream) Encrypt(in *s2.AppendInput) (*s2.AppendInput, error) {
 // IsStoredForm reports whether an encrypted stream may hold a record.
 func IsStoredForm(r *s2.Record) bool {
 	_, isCommand := r.Command()
-	return isCommand || len(r.Headers) == 0 && len(r.Body) > headSize+tagSize && r.Body[0] == version
+	return isCommand || (len(r.Headers) == 0 && isCiphertext(r.Body))
 }
 
+func isCiphertext(body []byte) bool { return len(body) > headSize+tagSize && body[0] == version }
+
 // Decrypt returns a record as it was appended. It does not change the stored bytes, which caches share.
-func (s *Stream) Decrypt(stored s2.Record) (s2.Record, error) {
-	switch {
-	case !IsStoredForm(&stored):
-		return s2.Record{}, ErrMalformed
-	case len(stored.Headers) > 0: // a command
+func (s *Stream) Decrypt(stored s2.RawRecord) (s2.RawRecord, error) {
+	if _, isCommand := stored.Command(); isCommand {
 		return stored, nil
 	}
+	if stored.Headers.Len() > 0 || !isCiphertext(stored.Body) {
+		return s2.RawRecord{}, ErrMalformed
+	}
 	if err := s.useSalt([saltSize]byte(stored.Body[1:])); err != nil {
-		return s2.Record{}, fmt.Errorf("derive the key of its batch: %w", err)
+		return s2.RawRecord{}, fmt.Errorf("derive the key of its batch: %w", err)
 	}
 	plain, err := s.batch.Open(nil, s.nonceOf(stored.Body), stored.Body[headSize:], nil)
 	if err != nil {
-		return s2.Record{}, ErrWrongKey // Damage would have failed the checksum of its chunk.
+		return s2.RawRecord{}, ErrWrongKey // Damage would have failed the checksum of its chunk.
 	}
-	return parsePlain(plain)
+	headers, body, ok := s2.CutHeaders(plain)
+	if !ok {
+		return s2.RawRecord{}, ErrMalformed
+	}
+	return s2.RawRecord{Position: stored.Position, Headers: headers, Body: body}, nil
 }
 
 // MeteredSize is that of a stored record's plaintext, and needs no key. It is a byte or two too large
 // for each name or value of 128 bytes or more, and for 128 headers or more.
-func MeteredSize(stored *s2.Record) int { return max(stored.MeteredSize()-headSize-1-tagSize, 0) }
+func MeteredSize(stored *s2.RawRecord) int { return max(stored.MeteredSize()-headSize-1-tagSize, 0) }

@@ -42,14 +42,15 @@ func TestRecordsComeBackOnlyWithTheirKeyAndStream(t *testing.T) {
 			}
 			for i, stored := range out.Records {
 				sent, before := in.Records[i], slices.Clone(stored.Body)
-				got, err := reader.Decrypt(stored.Record)
-				if diff := cmp.Diff(sent.Record, got, cmpopts.EquateEmpty()); err != nil || diff != "" || stored.Timestamp != sent.Timestamp || !bytes.Equal(before, stored.Body) {
+				raw := (&s2.SequencedRecord{Record: stored.Record}).Raw()
+				got, err := reader.Decrypt(raw)
+				if diff := cmp.Diff(sent.Record, got.Decode().Record, cmpopts.EquateEmpty()); err != nil || diff != "" || stored.Timestamp != sent.Timestamp || !bytes.Equal(before, stored.Body) {
 					t.Fatal(err, diff)
 				}
 				if _, isCommand := sent.Command(); isCommand {
 					continue
 				}
-				if over := MeteredSize(&stored.Record) - sent.MeteredSize(); over < 0 || over > 2*len(sent.Headers) {
+				if over := MeteredSize(&raw) - sent.MeteredSize(); over < 0 || over > 2*len(sent.Headers) {
 					t.Fatalf("the metered size is off by %d", over)
 				}
 				if nonces[string(stored.Body[:headSize])] || bytes.Contains(stored.Body, []byte("xxxxxxxx")) {
@@ -57,7 +58,7 @@ func TestRecordsComeBackOnlyWithTheirKeyAndStream(t *testing.T) {
 				}
 				nonces[string(stored.Body[:headSize])] = true
 				for _, other := range []*Stream{New(&s2.EncryptionKey{}, "basin", "s"), New(key, "basin", "t"), New(key, "other", "s")} {
-					if _, err := other.Decrypt(stored.Record); !errors.Is(err, ErrWrongKey) {
+					if _, err := other.Decrypt(raw); !errors.Is(err, ErrWrongKey) {
 						t.Fatalf("%s: %v", other.info, err)
 					}
 				}
@@ -71,9 +72,9 @@ const storedRecord = "01000102030405060708090a0b0c0d0e0f01024d5e3380c83e8b59dc86
 
 func TestTheStoredFormStays(t *testing.T) {
 	body, _ := hex.DecodeString(storedRecord) // A wrong constant fails below.
-	got, err := New(key, "basin", "s").Decrypt(s2.Record{Body: body})
+	got, err := New(key, "basin", "s").Decrypt(s2.RawRecord{Body: body})
 	want := s2.Record{Headers: []s2.Header{{Name: []byte("level"), Value: []byte("info")}}, Body: []byte("hello")}
-	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+	if diff := cmp.Diff(want, got.Decode().Record); err != nil || diff != "" {
 		t.Error(err, diff)
 	}
 }
@@ -84,10 +85,11 @@ func FuzzDecrypt(f *testing.F) {
 	f.Add(body)
 	f.Add([]byte("\x01\x05level\x04infohello"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, err := New(key, "basin", "s").Decrypt(s2.Record{Body: b}); (err == nil) != bytes.Equal(b, body) {
+		if _, err := New(key, "basin", "s").Decrypt(s2.RawRecord{Body: b}); (err == nil) != bytes.Equal(b, body) {
 			t.Fatalf("%x: %v", b, err)
 		}
-		if r, err := parsePlain(b); err == nil && plainSize(&r) > len(b) {
+		headers, rest, ok := s2.CutHeaders(b)
+		if r := (&s2.RawRecord{Headers: headers, Body: rest}).Decode(); ok && plainSize(&r.Record) > len(b) {
 			t.Fatalf("%x has become %v", b, r)
 		}
 	})

@@ -1,7 +1,6 @@
 package encrypt
 
 import (
-	"encoding/binary"
 	"math/bits"
 
 	"nova/prod/s2"
@@ -9,12 +8,7 @@ import (
 
 // appendPlain appends what is encrypted of a record.
 func appendPlain(b []byte, r *s2.Record) []byte {
-	b = binary.AppendUvarint(b, uint64(len(r.Headers)))
-	for _, h := range r.Headers {
-		b = append(binary.AppendUvarint(b, uint64(len(h.Name))), h.Name...)
-		b = append(binary.AppendUvarint(b, uint64(len(h.Value))), h.Value...)
-	}
-	return append(b, r.Body...)
+	return append(s2.AppendHeaders(b, r.Headers), r.Body...)
 }
 
 // plainSize is how much appendPlain appends.
@@ -27,27 +21,3 @@ func plainSize(r *s2.Record) int {
 }
 
 func varintSize(n int) int { return (bits.Len(uint(n)|1) + 6) / 7 }
-
-// parsePlain is the reverse of appendPlain. The record shares b's memory.
-func parsePlain(b []byte) (r s2.Record, err error) {
-	// length reads a number that cannot exceed the bytes after it.
-	length := func() int {
-		n, size := binary.Uvarint(b)
-		if size <= 0 || n > uint64(len(b)-size) {
-			err = ErrMalformed
-			return 0
-		}
-		b = b[size:]
-		return int(n)
-	}
-	field := func() (text []byte) {
-		n := length()
-		text, b = b[:n:n], b[n:]
-		return text
-	}
-	for n := length(); n > 0 && err == nil; n-- {
-		r.Headers = append(r.Headers, s2.Header{Name: field(), Value: field()})
-	}
-	r.Body = b
-	return r, err
-}

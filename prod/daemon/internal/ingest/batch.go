@@ -17,7 +17,7 @@ import (
 
 // Batch is records of one stream that are appended whole or not at all.
 type Batch struct {
-	Records   []records.Record // their timestamps do not fall; their sequence numbers do not count
+	Records   []s2.SequencedRecord // their timestamps do not fall; their sequence numbers do not count
 	Condition serve.Condition
 	Skip      uint32 // empty records before the others, which a trim among those must drop
 }
@@ -34,6 +34,7 @@ type Pending struct {
 	session *session
 	batch   Batch
 	room    int64 // bytes that the batch needs in a slot, at most
+	memory  int64 // the same with its decoded headers
 	loan    *budget.Loan
 	since   time.Time
 	arrived core.Ms
@@ -52,7 +53,9 @@ func newPending(s *session, batch Batch) *Pending {
 	p := &Pending{session: s, batch: batch, room: int64(batch.Skip) * s2.SkippedSize, done: make(chan struct{})}
 	for i := range batch.Records {
 		p.room += int64(records.Room(&batch.Records[i]))
+		p.memory += s2.HeaderSize * int64(len(batch.Records[i].Headers))
 	}
+	p.memory += p.room
 	return p
 }
 
@@ -115,7 +118,7 @@ func (a *Appender) Add(ctx context.Context, b Batch) (*Pending, error) {
 // TryAdd is Add for the usual case, in which the batch is taken at once. Otherwise it returns nil.
 func (a *Appender) TryAdd(batch Batch) *Pending {
 	b, p := a.batcher, newPending(&a.session, batch)
-	if p.loan = b.memory.TryBorrow(b.ctx, p.room, p.room); p.loan != nil && len(batch.Records) > 0 {
+	if p.loan = b.memory.TryBorrow(b.ctx, p.memory, p.memory); p.loan != nil && len(batch.Records) > 0 {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if p.session.broken == nil && b.ctx.Err() == nil && b.hasRoom(a.stream) {
@@ -198,7 +201,7 @@ func (c *chunk) write(blobs *Blobs) {
 			if i == 0 && p.batch.Skip == 0 {
 				p.first = timestamp
 			}
-			written := records.Record{Position: s2.Position{Timestamp: timestamp}, Record: record.Record}
+			written := s2.SequencedRecord{Position: s2.Position{Timestamp: timestamp}, Record: record.Record}
 			c.bytes = records.Append(c.bytes, &written, before)
 			if command, ok := record.Command(); ok {
 				r.Orders = append(r.Orders, serve.Order{Record: r.Count, Fences: command.Name == s2.Fence, Token: command.Token, Trim: command.First})

@@ -110,7 +110,7 @@ func (b *Batcher) append(ctx context.Context, stream uint64, bodies ...string) (
 func texts(bodies ...string) Batch {
 	var b Batch
 	for _, body := range bodies {
-		b.Records = append(b.Records, records.Record{Record: s2.Record{Body: []byte(body)}})
+		b.Records = append(b.Records, s2.SequencedRecord{Record: s2.Record{Body: []byte(body)}})
 	}
 	return b
 }

@@ -138,12 +138,12 @@ func (s *seed) drawBatch(m *modelStream) Batch {
 	case "next":
 		b.Condition = serve.Condition{HasNext: true, Next: m.tail().SeqNum}
 	case "fence":
-		b.Records = append(b.Records, records.Record{Record: s2.Command{Name: s2.Fence, Token: fmt.Sprint(len(s.batches))}.Record()})
+		b.Records = append(b.Records, s2.SequencedRecord{Record: s2.Command{Name: s2.Fence, Token: fmt.Sprint(len(s.batches))}.Record()})
 	case "skip":
 		b.Skip = 2
 		fallthrough
 	case "trim":
-		b.Records = append(b.Records, records.Record{Record: s2.Command{Name: s2.Trim, First: m.tail().SeqNum}.Record()})
+		b.Records = append(b.Records, s2.SequencedRecord{Record: s2.Command{Name: s2.Trim, First: m.tail().SeqNum}.Record()})
 	}
 	first := len(s.batches) + s.Below("timestamp", 8)
 	for i := range b.Records {
@@ -314,7 +314,7 @@ func (s *seed) checkAcknowledgement(b *givenBatch) {
 		if seq > 0 {
 			given.Timestamp = max(given.Timestamp, m.records[seq-1].Timestamp)
 		}
-		if !m.has(seq, &given) {
+		if !m.has(seq, &records.Record{Position: given.Position, Body: given.Body}) {
 			s.Fatalf("record %d of batch %d is stored as %+v", i, b.number, m.records[seq])
 		}
 	}

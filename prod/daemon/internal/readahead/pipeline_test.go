@@ -66,7 +66,7 @@ type bulk struct {
 const bulkSlots = 200
 
 func newBulk(s *fakeStore, take func(*records.Record) error) bulk {
-	slot := records.Append([]byte{records.ChunkVersion}, &records.Record{Record: s2.Record{Body: make([]byte, 512<<10)}}, 0)
+	slot := records.Append([]byte{records.ChunkVersion}, &s2.SequencedRecord{Record: s2.Record{Body: make([]byte, 512<<10)}}, 0)
 	s.Fetch = func(_ context.Context, extents []serve.Extent, _ core.Ms) (all [][]byte, _ error) {
 		s.gets.Add(int64(len(extents)))
 		if time.Sleep(latency); extents[0].First == 20 && s.stallNext.Load() {

@@ -38,7 +38,7 @@ type fakeStore struct {
 func body(object string, seq uint64) []byte { return fmt.Appendf(nil, "%500s%500d", object, seq) }
 
 func chunk(object string, seq uint64) []byte {
-	return records.Append([]byte{records.ChunkVersion}, &records.Record{Record: s2.Record{Body: body(object, seq)}}, 0)
+	return records.Append([]byte{records.ChunkVersion}, &s2.SequencedRecord{Record: s2.Record{Body: body(object, seq)}}, 0)
 }
 
 func (s *fakeStore) object(stream, seq uint64) string {

@@ -64,7 +64,7 @@ func (s *seed) addObject(number int) {
 		object = append(object, records.ChunkVersion)
 		for range x.Count {
 			body := noise()[2*len(m.bodies)+int(stream):][:size]
-			m.bodies, object = append(m.bodies, body), records.Append(object, &records.Record{Record: s2.Record{Body: body}}, 0)
+			m.bodies, object = append(m.bodies, body), records.Append(object, &s2.SequencedRecord{Record: s2.Record{Body: body}}, 0)
 		}
 		x.Len, x.CRC = int64(len(object)-off), format.CRC(object[off:])
 		m.chunks = append(m.chunks, &storedChunk{Extent: x})

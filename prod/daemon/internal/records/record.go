@@ -9,8 +9,8 @@ import (
 	"nova/prod/s2"
 )
 
-// Record is one record of a stream.
-type Record = s2.SequencedRecord
+// Record is one record of a stream, as it is read.
+type Record = s2.RawRecord
 
 // ChunkVersion is the first byte of every chunk.
 const ChunkVersion = 2
@@ -21,22 +21,16 @@ var ErrChunk = errors.New("not a chunk of this version")
 
 // Append appends a record to a chunk's bytes. Its timestamp is not below the one of the
 // record before it, which is 0 for the first.
-func Append(b []byte, r *Record, before uint64) []byte {
-	b = binary.AppendUvarint(b, r.Timestamp-before)
-	b = binary.AppendUvarint(b, uint64(len(r.Headers)))
-	for _, h := range r.Headers {
-		b = appendBytes(appendBytes(b, h.Name), h.Value)
-	}
-	return appendBytes(b, r.Body)
+func Append(b []byte, r *s2.SequencedRecord, before uint64) []byte {
+	b = s2.AppendHeaders(binary.AppendUvarint(b, r.Timestamp-before), r.Headers)
+	return append(binary.AppendUvarint(b, uint64(len(r.Body))), r.Body...)
 }
 
 // AppendEmpty appends n records without headers and body, with the timestamp of the record before them.
 func AppendEmpty(b []byte, n uint32) []byte { return append(b, make([]byte, int(n)*s2.SkippedSize)...) }
 
-func appendBytes(b, v []byte) []byte { return append(binary.AppendUvarint(b, uint64(len(v))), v...) }
-
 // Room is the most bytes that a record adds to a chunk.
-func Room(r *Record) int {
+func Room(r *s2.SequencedRecord) int {
 	n := 3*binary.MaxVarintLen64 + len(r.Body)
 	for _, h := range r.Headers {
 		n += 2*binary.MaxVarintLen32 + len(h.Name) + len(h.Value)
@@ -72,24 +66,15 @@ func (r *chunkReader) bytes() []byte {
 	return b
 }
 
-func (r *chunkReader) headers() []s2.Header {
-	n := r.number()
-	if n > uint64(len(r.rest)/2) { // a header has two lengths at least
-		r.rest, r.bad = nil, true
-	}
-	if n == 0 || r.bad {
-		return nil
-	}
-	hs := make([]s2.Header, n)
-	for i := range hs {
-		hs[i] = s2.Header{Name: r.bytes(), Value: r.bytes()}
-	}
-	return hs
+func (r *chunkReader) headers() s2.RawHeaders {
+	headers, rest, ok := s2.CutHeaders(r.rest)
+	r.rest, r.bad = rest, r.bad || !ok
+	return headers
 }
 
 // DecodeChunk calls f for each of a chunk's records in order, until f fails. No record has a
-// timestamp below floor. The records share the chunk's bytes. A chunk that does not hold
-// exactly count records is ErrChunk.
+// timestamp below floor. The records share the chunk's bytes, and f must not keep the pointer. A chunk
+// that does not hold exactly count records is ErrChunk.
 func DecodeChunk(b []byte, first uint64, count uint32, floor uint64, f func(*Record) error) error {
 	refuse := func(why string) error {
 		return fmt.Errorf("decode chunk of %d records from %d: %s: %w", count, first, why, ErrChunk)
@@ -98,9 +83,10 @@ func DecodeChunk(b []byte, first uint64, count uint32, floor uint64, f func(*Rec
 		return refuse("unknown version")
 	}
 	r, timestamp := chunkReader{rest: b[1:]}, uint64(0)
+	var record Record
 	for i := range count {
 		timestamp += r.number()
-		record := Record{Position: s2.Position{SeqNum: first + uint64(i), Timestamp: max(timestamp, floor)}}
+		record.Position = s2.Position{SeqNum: first + uint64(i), Timestamp: max(timestamp, floor)}
 		record.Headers = r.headers()
 		record.Body = r.bytes()
 		if r.bad {

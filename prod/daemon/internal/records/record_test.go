@@ -2,6 +2,7 @@ package records
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"nova/prod/s2"
@@ -14,7 +15,7 @@ import (
 func drawBytes(t *rapid.T) []byte { return rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "bytes") }
 
 // encoded is a chunk of records, whose timestamps must not fall.
-func encoded(records ...Record) []byte {
+func encoded(records ...s2.SequencedRecord) []byte {
 	b, before := []byte{ChunkVersion}, uint64(0)
 	for i := range records {
 		b = Append(b, &records[i], before)
@@ -25,13 +26,13 @@ func encoded(records ...Record) []byte {
 
 func TestChunksComeBackAsTheyWere(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		records := make([]Record, rapid.IntRange(1, 20).Draw(t, "records"))
+		records := make([]s2.SequencedRecord, rapid.IntRange(1, 20).Draw(t, "records"))
 		timestamp := rapid.Uint64Max(1<<62).Draw(t, "timestamp")
 		floor := timestamp + rapid.Uint64Max(50).Draw(t, "floor")
 		room := 1
 		for i := range records {
 			timestamp += rapid.Uint64Max(10).Draw(t, "after")
-			records[i] = Record{Position: s2.Position{SeqNum: 7 + uint64(i), Timestamp: timestamp}, Record: s2.Record{Body: drawBytes(t)}}
+			records[i] = s2.SequencedRecord{Position: s2.Position{SeqNum: 7 + uint64(i), Timestamp: timestamp}, Record: s2.Record{Body: drawBytes(t)}}
 			for range rapid.IntRange(0, 3).Draw(t, "headers") {
 				records[i].Headers = append(records[i].Headers, s2.Header{Name: drawBytes(t), Value: drawBytes(t)})
 			}
@@ -41,8 +42,8 @@ func TestChunksComeBackAsTheyWere(t *testing.T) {
 		if len(b) > room {
 			t.Fatalf("%d bytes, and room for %d", len(b), room)
 		}
-		var got []Record
-		if err := DecodeChunk(b, 7, uint32(len(records)), floor, func(r *Record) error { got = append(got, *r); return nil }); err != nil {
+		var got []s2.SequencedRecord
+		if err := DecodeChunk(b, 7, uint32(len(records)), floor, func(r *Record) error { got = append(got, r.Decode()); return nil }); err != nil {
 			t.Fatal(err)
 		}
 		for i := range records {
@@ -61,7 +62,7 @@ func TestChunksComeBackAsTheyWere(t *testing.T) {
 }
 
 func TestADamagedChunkIsRefused(t *testing.T) {
-	whole := encoded(Record{Record: s2.Record{Body: []byte("one")}}, Record{Record: s2.Record{Body: []byte("two"), Headers: []s2.Header{{Name: []byte("n")}}}})
+	whole := encoded(s2.SequencedRecord{Record: s2.Record{Body: []byte("one")}}, s2.SequencedRecord{Record: s2.Record{Body: []byte("two"), Headers: []s2.Header{{Name: []byte("n")}}}})
 	for name, c := range map[string]struct {
 		bytes []byte
 		count uint32
@@ -79,8 +80,22 @@ func TestADamagedChunkIsRefused(t *testing.T) {
 }
 
 func FuzzDecodeChunk(f *testing.F) {
-	f.Add(encoded(Record{Record: s2.Record{Body: []byte("one")}}), uint32(1))
+	f.Add(encoded(s2.SequencedRecord{Record: s2.Record{Body: []byte("one")}}), uint32(1))
 	f.Fuzz(func(t *testing.T, b []byte, count uint32) {
 		_ = DecodeChunk(b, 0, count, 0, func(*Record) error { return nil })
 	})
+}
+
+func TestDecodingAllocatesNothingForRecordsOrHeaders(t *testing.T) {
+	crowded := s2.SequencedRecord{Record: s2.Record{Headers: slices.Repeat([]s2.Header{{Name: []byte("a")}}, 349_000)}}
+	chunk, metered := AppendEmpty(encoded(crowded), 1000), 0
+	allocations := testing.AllocsPerRun(1, func() {
+		metered = 0
+		if err := DecodeChunk(chunk, 0, 1001, 0, func(r *Record) error { metered += r.MeteredSize(); return nil }); err != nil {
+			t.Error(err)
+		}
+	})
+	if want := crowded.MeteredSize() + 1000*8; allocations > 1 || metered != want {
+		t.Errorf("%v allocations for %d metered bytes, want one for %d", allocations, metered, want)
+	}
 }

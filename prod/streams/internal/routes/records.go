@@ -116,7 +116,7 @@ func (l *lineWriter) Write(b []byte) (int, error) {
 func (l *lineWriter) writeLine() (err error) {
 	var record struct {
 		s2.Position
-		Headers [][2]string
+		Headers [1][2]string // Further ones are skipped.
 		Body    string
 		Base64  []byte
 	}
@@ -129,7 +129,7 @@ func (l *lineWriter) writeLine() (err error) {
 	if record.SeqNum != l.next { // Old clients count on an error where records were trimmed meanwhile.
 		return trimmed(record.SeqNum)
 	}
-	if l.next++; len(record.Headers) == 1 && record.Headers[0][0] == "" {
+	if l.next++; record.Headers[0][0] == "" && record.Headers[0][1] != "" { // Only a command has a header without a name.
 		return nil
 	}
 	line := append(record.Base64, record.Body...)

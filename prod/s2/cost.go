@@ -1,0 +1,49 @@
+package s2
+
+import "bytes"
+
+const (
+	// HeaderSize is the memory that a decoded header takes beside its bytes.
+	HeaderSize = 48
+	// elementSize is the most memory that an element of an array or object takes while JSON is decoded.
+	// A header is three elements.
+	elementSize = 64
+	// fewElements times its length is as much as the elements of ordinary JSON take.
+	fewElements = 4
+)
+
+// DecodingSize returns how much memory the records and headers of a batch or line can take while it is
+// decoded, beside copies of its bytes. It allocates nothing, so a server can reserve that memory first.
+func DecodingSize(body []byte, e Encoding) int {
+	if !e.isProto() {
+		return elementSize * min(countElements(body), maxBatchElements) // More are refused undecoded.
+	}
+	headers := 0
+	_ = decodeFields(body, appendInputFields, func(field int, _ uint64, record []byte) error { // Decoding stops at the same error.
+		if field == 1 {
+			headers += countFields(record, 2)
+		}
+		return nil
+	})
+	return HeaderSize * headers
+}
+
+// countElements returns at least the number of brackets and commas outside the strings of some JSON.
+func countElements(text []byte) int {
+	n := bytes.Count(text, []byte("[")) + bytes.Count(text, []byte("{")) + bytes.Count(text, []byte(","))
+	if elementSize*n <= fewElements*len(text) { // It is not worth finding the strings.
+		return n
+	}
+	n = 0
+	for i, inString := 0, false; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			inString = !inString
+		case inString && c == '\\':
+			i++
+		case !inString && (c == '[' || c == '{' || c == ','):
+			n++
+		}
+	}
+	return n
+}
