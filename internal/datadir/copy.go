@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"nova/internal/wholefile"
 )
 
 // inUseFile says where etcd's folder was while a server used it. It is in that folder, so that
@@ -43,7 +45,7 @@ func IsCopy(dir string) (bool, error) {
 	} else if err != nil {
 		return false, err
 	}
-	marked, err := os.ReadFile(inUseFile(dir))
+	marked, err := wholefile.Settings.Read(inUseFile(dir))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return len(marked) > 0 && string(marked) != place, err
 	}

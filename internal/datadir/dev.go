@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"nova/internal/wholefile"
 )
 
 // devSettingsName is the file with the addresses of a nova dev. After a kill its ports may be another cluster's, so
@@ -44,8 +46,12 @@ func ReadDevSettings(dir string) (map[string]string, error) {
 	} else if !errors.Is(err, syscall.EWOULDBLOCK) {
 		return nil, fmt.Errorf("test the lock of %s: %w", f.Name(), err)
 	}
+	text, err := wholefile.Settings.ReadOpen(f)
+	if err != nil {
+		return nil, err
+	}
 	var s Settings
-	if err := json.NewDecoder(f).Decode(&s); err != nil {
+	if err := json.Unmarshal(text, &s); err != nil {
 		return nil, fmt.Errorf("%s is damaged, and nova dev writes it again when it starts: %w", f.Name(), err)
 	}
 	return s.Flags, nil

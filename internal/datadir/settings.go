@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"nova/internal/wholefile"
 )
 
 // settingsName is the file that makes a directory one of nova serve.
@@ -54,7 +56,7 @@ func IsRunning(dir string) (bool, error) {
 
 func readSettings(dir string) (map[string]string, error) {
 	path := filepath.Join(dir, settingsName)
-	text, err := os.ReadFile(path)
+	text, err := wholefile.Settings.Read(path)
 	if err != nil {
 		return nil, err
 	}

@@ -7,8 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"unicode"
+
+	"nova/internal/wholefile"
 )
 
 // BOM is the byte order mark of UTF-8.
@@ -124,15 +125,15 @@ func (r *Reader) line() (line []byte, _ error) {
 }
 
 // ReadFile returns a whole file without its byte order mark, and with LF for each line end.
-func ReadFile(path string) ([]byte, error) {
-	text, err := os.ReadFile(path)
+func ReadFile(path string, kind wholefile.Kind) ([]byte, error) {
+	text, err := kind.Read(path)
 	if err != nil {
 		return nil, err
 	}
 	if isUTF16(text) {
 		return nil, fmt.Errorf("%s: %w", path, ErrUTF16)
 	}
-	return io.ReadAll(&lineEnds{from: bytes.NewReader(bytes.TrimPrefix(text, []byte(BOM)))})
+	return new(lineEnds).convert(bytes.TrimPrefix(text, []byte(BOM))), nil
 }
 
 // lineEnds turns CRLF and CR into LF, without waiting for the byte after a CR.
@@ -143,11 +144,16 @@ type lineEnds struct {
 
 func (l *lineEnds) Read(p []byte) (int, error) {
 	n, err := l.from.Read(p)
-	if !l.afterCR && bytes.IndexByte(p[:n], '\r') < 0 {
-		return n, err
+	return len(l.convert(p[:n])), err
+}
+
+// convert changes the next bytes in place.
+func (l *lineEnds) convert(p []byte) []byte {
+	if !l.afterCR && bytes.IndexByte(p, '\r') < 0 {
+		return p
 	}
 	out := p[:0]
-	for _, c := range p[:n] {
+	for _, c := range p {
 		if c == '\r' {
 			out = append(out, '\n')
 		} else if c != '\n' || !l.afterCR {
@@ -155,5 +161,5 @@ func (l *lineEnds) Read(p []byte) (int, error) {
 		}
 		l.afterCR = c == '\r'
 	}
-	return len(out), err
+	return out
 }

@@ -3,6 +3,8 @@ package reload
 import (
 	"os"
 	"sync"
+
+	"nova/internal/wholefile"
 )
 
 // pipes has what was read from each path that is not a regular file.
@@ -11,18 +13,18 @@ var pipes = struct {
 	read map[string][]byte
 }{read: map[string][]byte{}}
 
-// ReadFile is os.ReadFile for a file that a process reads more than once. A pipe gives its contents only
+// ReadFile is Kind.Read for a file that a process reads more than once. A pipe gives its contents only
 // once, so they are kept.
-func ReadFile(path string) ([]byte, error) {
+func ReadFile(path string, kind wholefile.Kind) ([]byte, error) {
 	if info, err := os.Stat(path); err != nil || info.Mode().IsRegular() {
-		return os.ReadFile(path)
+		return kind.Read(path)
 	}
 	pipes.Lock()
 	defer pipes.Unlock()
 	if text, kept := pipes.read[path]; kept {
 		return text, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := kind.Read(path)
 	if err == nil {
 		pipes.read[path] = text
 	}

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"sync"
 	"time"
 
 	"nova/core"
 	"nova/internal/vfs"
+	"nova/internal/wholefile"
 )
 
 const (
@@ -88,7 +88,7 @@ func (c *clock) start(m machine, in vfs.FS, file string) {
 		return
 	}
 	defer func() { _ = f.Close() }()
-	text, _ := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
+	text, _ := io.ReadAll(io.NewSectionReader(f, 0, wholefile.Settings.Limit()))
 	var r reckoning
 	var boot string
 	var then core.Ms

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"nova/internal/child"
 	"nova/internal/datadir"
@@ -245,9 +246,12 @@ func (p *Process) answers(ctx context.Context, url string) error {
 // endOfFile returns the last kilobyte of a file, for an error message.
 func endOfFile(name string) string {
 	const keep = 1 << 10
-	b, err := os.ReadFile(name)
+	file, err := os.Open(name)
 	if err != nil {
 		return err.Error()
 	}
-	return string(b[max(0, len(b)-keep):])
+	defer func() { _ = file.Close() }() // It is only read.
+	_, _ = file.Seek(-keep, io.SeekEnd) // A shorter file is read from its start.
+	end, _ := io.ReadAll(io.LimitReader(file, keep))
+	return string(end)
 }

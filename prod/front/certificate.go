@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/internal/reload"
+	"nova/internal/wholefile"
 )
 
 // warnBefore is how long before its expiry a certificate is reported, but not before the last tenth
@@ -83,11 +84,11 @@ func whyRenew(c *x509.Certificate) string {
 
 // loadKeyPair is tls.LoadX509KeyPair, and also reads a pipe again.
 func loadKeyPair(cert, key string) (tls.Certificate, error) {
-	certText, err := reload.ReadFile(cert)
+	certText, err := reload.ReadFile(cert, wholefile.Credentials)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	keyText, err := reload.ReadFile(key)
+	keyText, err := reload.ReadFile(key, wholefile.Credentials)
 	if err != nil {
 		return tls.Certificate{}, err
 	}

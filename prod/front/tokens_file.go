@@ -17,6 +17,7 @@ import (
 	"nova/internal/human"
 	"nova/internal/linefile"
 	"nova/internal/reload"
+	"nova/internal/wholefile"
 	"nova/prod/s2"
 )
 
@@ -44,7 +45,7 @@ func newTokenFile(rights []Right) tokenFile {
 // readTokens reads a file. An invalid one grants nothing, but a mistake in one line must not keep the token of a
 // deleted line valid. A file that is cut off, or has no valid line, says nothing about what was deleted.
 func readTokens(path string, log *slog.Logger) (tokenFile, error) {
-	text, err := reload.ReadFile(path)
+	text, err := reload.ReadFile(path, wholefile.Tokens)
 	if err != nil {
 		return tokenFile{}, err
 	}
@@ -67,7 +68,7 @@ func readTokens(path string, log *slog.Logger) (tokenFile, error) {
 
 // ReadRights returns the lines of a file of tokens.
 func ReadRights(path string) ([]Right, error) {
-	text, err := reload.ReadFile(path)
+	text, err := reload.ReadFile(path, wholefile.Tokens)
 	if err != nil {
 		return nil, err
 	}
@@ -86,9 +87,12 @@ type parsedTokens struct {
 	cutOff  bool     // the file ends within an object, and without a line end
 }
 
+// A file with a longer line, or with more invalid ones, is of another kind. To parse it would take many times its size.
+const maxTokenLine, maxInvalidLines = 1 << 20, 1000
+
 func parseTokens(text []byte, path string) (p parsedTokens) {
 	endsWithinLine := len(text) == len(bytes.TrimRight(text, "\r\n"))
-	lines := linefile.NewReader(bytes.NewReader(text), linefile.Options{})
+	lines := linefile.NewReader(bytes.NewReader(text), linefile.Options{MaxBytes: maxTokenLine})
 	note := func(mistake error) {
 		if p.err == nil {
 			p.err = fmt.Errorf("line %d of %s: %w", lines.Number(), path, mistake)
@@ -96,9 +100,12 @@ func parseTokens(text []byte, path string) (p parsedTokens) {
 	}
 	for {
 		line, err := lines.Next()
+		if errors.Is(err, linefile.ErrTooLong) {
+			err = fmt.Errorf("it is longer than %d MiB: check that the path names a file of tokens", maxTokenLine>>20)
+		}
 		if errors.Is(err, io.EOF) {
 			return p
-		} else if err != nil {
+		} else if err != nil || len(p.invalid) > maxInvalidLines {
 			note(err)
 			return parsedTokens{err: p.err}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/transcript"
+	"nova/internal/wholefile"
 )
 
 // ErrLocked is wrapped by Open's error when another process writes to the journal.
@@ -77,8 +78,8 @@ func findSegments(c Config) (f segmentFiles, serial uint64, err error) {
 		if serial > 0 {
 			continue
 		}
-		b, err := os.ReadFile(f.path(s.seq))
-		if err != nil {
+		b, err := wholefile.Journal.Read(f.path(s.seq))
+		if err != nil && !errors.Is(err, wholefile.ErrTooLarge) { // Like other damage, that must not prevent a start.
 			return f, 0, err
 		}
 		// Only the numbers matter here: no number may be given twice. A reader of the journal

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"nova/internal/linefile"
+	"nova/internal/wholefile"
 )
 
 // Ext is the ending of a record's file.
@@ -36,7 +37,7 @@ func (r *Record) Write(dir string) (path string, err error) {
 
 // Read reads a record's file.
 func Read(path string) (*Record, error) {
-	text, err := linefile.ReadFile(path)
+	text, err := linefile.ReadFile(path, wholefile.Replay)
 	if err != nil {
 		return nil, fmt.Errorf("read a replay file: %w", err)
 	}

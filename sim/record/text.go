@@ -14,6 +14,7 @@ import (
 
 	"nova/core"
 	"nova/faults"
+	"nova/internal/wholefile"
 	"nova/sim"
 )
 
@@ -140,7 +141,8 @@ func Decode(text []byte) (*Record, error) {
 	in := bufio.NewScanner(bytes.NewReader(body))
 	in.Buffer(nil, len(body)+1) // A line of the origin may hold the state of a machine.
 	r := &Record{Dials: sim.DrawDials(sim.ReplayTape(nil))}
-	n, lines, tape, seen := 1, -1, "", map[string]bool{} // the first line was read
+	n, lines, seen := 1, -1, map[string]bool{} // the first line was read
+	var tape strings.Builder
 	fail := func(err error) (*Record, error) {
 		return nil, fmt.Errorf("%w: line %d: %w", ErrText, n, err)
 	}
@@ -156,7 +158,7 @@ func Decode(text []byte) (*Record, error) {
 				r.Lines = append(r.Lines, l)
 			}
 		case key == "tape" && lines >= 0:
-			tape += val
+			tape.WriteString(val)
 		case lines < 0:
 			if err = once(seen, key); err != nil {
 				break
@@ -185,9 +187,9 @@ func Decode(text []byte) (*Record, error) {
 	if err := r.Dials.Check(); err != nil {
 		return fail(err)
 	}
-	if tape != "" {
+	if tape.Len() > 0 {
 		var err error
-		if r.Tape, err = unpackTape(tape); err != nil {
+		if r.Tape, err = unpackTape(tape.String()); err != nil {
 			return fail(err)
 		}
 	}
@@ -317,11 +319,14 @@ func unpackTape(s string) ([]uint32, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), 1<<26))
+	raw, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), wholefile.Replay.Limit()+1))
 	if err != nil {
 		return nil, err
 	}
-	tape := []uint32{}
+	if int64(len(raw)) > wholefile.Replay.Limit() {
+		return nil, fmt.Errorf("its tape is longer than %d MiB, unpacked: run its seed again instead", wholefile.Replay.Limit()>>20)
+	}
+	tape := make([]uint32, 0, len(raw))
 	for len(raw) > 0 {
 		v, n := binary.Uvarint(raw)
 		if n <= 0 || v > 1<<32-1 {

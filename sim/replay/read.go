@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"nova/core/transcript"
+	"nova/internal/wholefile"
 )
 
 // Position is the place of a record in a journal.
@@ -39,7 +40,7 @@ func Read(dir string, f func(Position, *transcript.Record) error, damaged func(D
 		return err
 	}
 	for _, name := range names {
-		b, err := os.ReadFile(name)
+		b, err := wholefile.Journal.Read(name)
 		if err != nil {
 			return fmt.Errorf("read journal %s: %w", dir, err)
 		}

@@ -6,17 +6,19 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"time"
 
 	"nova/cmd/internal/cli"
 	"nova/internal/human"
 )
 
-func EscapedLines(lines []string) (text string) {
+func EscapedLines(lines []string) string {
+	var text strings.Builder
 	for _, line := range lines {
-		text += human.EscapeLine(line) + "\n"
+		text.WriteString(human.EscapeLine(line) + "\n")
 	}
-	return text
+	return text.String()
 }
 
 func OrDash(text string) string { return cmp.Or(text, "-") }

@@ -15,6 +15,7 @@ import (
 
 	"nova/internal/human"
 	"nova/internal/linefile"
+	"nova/internal/wholefile"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
@@ -108,7 +109,7 @@ func (c *streamConfig) forAPI() (api s2.StreamConfig) {
 
 // Read reads and checks a file. An error names the place of the mistake.
 func Read(path string) (File, error) {
-	text, err := linefile.ReadFile(path)
+	text, err := linefile.ReadFile(path, wholefile.Init)
 	if err != nil {
 		return File{}, err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"nova/cmd/internal/cli"
 	"nova/core/incident"
+	"nova/internal/wholefile"
 	"nova/sim"
 	"nova/sim/record"
 	"nova/sim/replay"
@@ -23,6 +24,9 @@ import (
 
 // isIncident reports whether a path is that of an incident file.
 func isIncident(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // A pipe would lose its first bytes.
+		return false
+	}
 	file, err := os.Open(path)
 	if err != nil {
 		return false
@@ -33,7 +37,7 @@ func isIncident(path string) bool {
 }
 
 func readIncident(path string) (*incident.File, error) {
-	text, err := os.ReadFile(path)
+	text, err := wholefile.Replay.Read(path)
 	if err != nil {
 		return nil, err
 	}

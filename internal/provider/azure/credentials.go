@@ -19,6 +19,7 @@ import (
 
 	"nova/internal/provider"
 	"nova/internal/reload"
+	"nova/internal/wholefile"
 )
 
 const (
@@ -89,6 +90,9 @@ func fromKey(address, account, key string) (loader, error) {
 }
 
 func fromIdentity(address, account string, managed bool, options azcore.ClientOptions) (loader, error) {
+	if err := checkFiles(); err != nil {
+		return nil, err
+	}
 	found, err := findIdentity(managed, options)
 	if err != nil {
 		return nil, err
@@ -124,9 +128,19 @@ func fromIdentity(address, account string, managed bool, options azcore.ClientOp
 	}, nil
 }
 
+const certificateVariable = "AZURE_CLIENT_CERTIFICATE_PATH"
+
+// checkFiles refuses a file that is too large for the library to read.
+func checkFiles() error {
+	return wholefile.Credentials.CheckVariables(certificateVariable, "AZURE_FEDERATED_TOKEN_FILE")
+}
+
 // withCurrentCertificate makes an identity anew if it has a certificate, which the library reads only once.
 func withCurrentCertificate(found azcore.TokenCredential, options azcore.ClientOptions) (azcore.TokenCredential, error) {
-	if os.Getenv("AZURE_CLIENT_CERTIFICATE_PATH") == "" {
+	if err := checkFiles(); err != nil {
+		return nil, err
+	}
+	if os.Getenv(certificateVariable) == "" {
 		return found, nil
 	}
 	return azidentity.NewEnvironmentCredential(&azidentity.EnvironmentCredentialOptions{ClientOptions: options})

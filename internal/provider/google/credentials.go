@@ -16,6 +16,7 @@ import (
 
 	"nova/internal/provider"
 	"nova/internal/reload"
+	"nova/internal/wholefile"
 )
 
 const (
@@ -79,6 +80,9 @@ func (t *tokens) load(ctx context.Context) (reload.Access, error) {
 }
 
 func newSigner(ctx context.Context) (*reload.Signer, error) {
+	if err := wholefile.Credentials.CheckVariables(fileVariable); err != nil {
+		return nil, err
+	}
 	found, err := google.FindDefaultCredentials(ctx, scope)
 	if err != nil {
 		return nil, err

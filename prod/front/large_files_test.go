@@ -1,0 +1,60 @@
+package front_test
+
+import (
+	"errors"
+	"log/slog"
+	"net/http"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"nova/internal/testkit/certtest"
+	"nova/internal/wholefile"
+	"nova/prod/front"
+)
+
+func TestAServerKeepsItsTokensAndCertificateWhenTheirFilesBecomeHuge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, tokensFile, pem := slog.New(slog.DiscardHandler), newFile(t, "tokens"), newFile(t, "tls.pem")
+		field, line := token(t, "*", "", front.MayRead)
+		tokensFile.write(line)
+		inUse := certtest.Write(t, pem.path, certtest.Life/2)
+		tokens, noTokens := front.ReadTokens(tokensFile.path, log)
+		config, watch, noCertificate := front.WatchedCertificate(pem.path, pem.path, log)
+		if err := errors.Join(noTokens, noCertificate, os.Truncate(tokensFile.path, 3<<30), os.Truncate(pem.path, 3<<30)); err != nil {
+			t.Fatal(err)
+		}
+		report := func(err error) {
+			if !errors.Is(err, wholefile.ErrTooLarge) {
+				t.Errorf("the file is reported as %v", err)
+			}
+		}
+		go tokens.Watch(t.Context(), report)
+		go watch(t.Context(), report)
+		time.Sleep(time.Minute)
+		if err := tokens.Check(&http.Request{Header: http.Header{field[0]: {field[1]}}}, front.MayRead, front.Address{}); err != nil {
+			t.Error(err)
+		}
+		if c, err := config.GetCertificate(nil); err != nil || !c.Leaf.Equal(inUse) {
+			t.Errorf("the certificate has changed: %v", err)
+		}
+	})
+}
+
+func TestAWrongFileOfTokensTakesLittleMoreThanItsSize(t *testing.T) { // alone: it counts the allocations of the process
+	const size = 16 << 20
+	for name, piece := range map[string]string{"zeros": "\x00", "one long array": "[1,2,3],", "short lines": "x\n", "a log": "2027-01-01 INFO started\r\n"} {
+		f := newFile(t, "tokens")
+		f.write(strings.Repeat(piece, size/len(piece)))
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := front.ReadTokens(f.path, slog.New(slog.DiscardHandler))
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; err == nil || allocated > size*3/2 {
+			t.Errorf("%s: %d bytes are allocated for %d: %.200v", name, allocated, size, err)
+		}
+	}
+}
