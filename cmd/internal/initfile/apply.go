@@ -6,9 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"reflect"
+	"slices"
+	"strings"
 	"time"
 
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
@@ -24,12 +28,12 @@ type Service interface {
 const retryEvery = 5 * time.Second
 
 // Apply creates what is missing, gives what exists the file's configuration, and logs each change.
-// It begins no deletion, and turns no basin's encryption off. Streams for which the metastore has
-// no room are created later, until ctx ends: only a server that runs can make room.
-func (f File) Apply(ctx context.Context, service Service, log *slog.Logger) error {
+// It begins no deletion, shortens no retention or delete-on-empty, and turns no basin's encryption off.
+// Streams for which the metastore has no room are created later, until ctx ends: only a server that runs can make room.
+func (f File) Apply(ctx context.Context, service Service, spell remedy.Speller, log *slog.Logger) error {
 	var later []func() error
 	for _, b := range f.Basins {
-		a := applier{service, b, log.With("basin", b.Name)}
+		a := applier{service, b, spell, log.With("basin", b.Name)}
 		if err := a.ensureBasin(ctx); err != nil {
 			return fmt.Errorf("basin %s of the init file: %w", b.Name, err)
 		}
@@ -67,80 +71,103 @@ func retry(ctx context.Context, steps []func() error, log *slog.Logger) {
 type applier struct {
 	service Service
 	basin   basin
+	spell   remedy.Speller
 	log     *slog.Logger
 }
 
 // onlyNewStreams is for whoever raises a basin's retention in order to keep the records that it has.
 const onlyNewStreams = ": existing streams keep their settings, such as their retention, unless the file lists them"
 
+// neverShortens ends the warning of a difference that Apply leaves.
+const neverShortens = ", since a start shortens none: change the file, or apply its value with the command in set"
+
 func (a applier) ensureBasin(ctx context.Context) error {
-	name, declared := a.basin.Name, a.basin.Config
+	name := a.basin.Name
 	was, err := a.service.BasinConfig(ctx, name)
+	missing := s2.HasCode(err, s2.CodeBasinNotFound)
 	if s2.HasCode(err, s2.CodeBasinDeletionPending) {
 		a.log.Warn("the init file lists a basin that is being deleted: finishing the deletion, and creating it again")
 		err = a.service.ClearBasin(ctx, name)
+		missing = err == nil
 	}
-	if err != nil && !s2.HasCode(err, s2.CodeBasinNotFound) {
+	if missing {
+		config := a.basin.config()
+		if _, err = a.service.CreateBasin(ctx, s2.CreateBasin{Basin: name, EnsureBasin: s2.EnsureBasin{Config: &config}}, ""); err == nil {
+			a.log.Info("the init file has created a basin", "config", asJSON(config))
+			return nil
+		}
+		if s2.HasCode(err, s2.CodeExists) { // Another server or a client was faster.
+			was, err = a.service.BasinConfig(ctx, name)
+		}
+	}
+	if err != nil {
 		return err
 	}
-	config := s2.BasinConfig{
-		StreamCipher:         cmp.Or(declared.StreamCipher, was.StreamCipher),
-		CreateStreamOnAppend: declared.CreateStreamOnAppend,
-		CreateStreamOnRead:   declared.CreateStreamOnRead,
-	}
-	defaults := declared.DefaultStreamConfig.forAPI()
-	if declared.DefaultStreamConfig != nil {
-		config.DefaultStreamConfig = &defaults
-	}
-	_, result, err := a.service.EnsureBasin(ctx, name, s2.EnsureBasin{Config: &config})
-	switch {
-	case err != nil || result == front.Noop:
-	case result == front.Created:
-		a.log.Info("the init file has created a basin", "config", asJSON(config))
-	case keepsLess(*cmp.Or(was.DefaultStreamConfig, &s2.StreamConfig{}), defaults):
-		a.log.Warn("the init file has changed a basin, so that new streams keep less"+onlyNewStreams, "was", asJSON(was), "config", asJSON(config))
-	default:
-		a.log.Info("the init file has changed a basin"+onlyNewStreams, "was", asJSON(was), "config", asJSON(config))
-	}
-	return err
+	return a.changeBasin(ctx, was)
 }
 
-func (a applier) ensureStream(ctx context.Context, name string, declared s2.StreamConfig) error {
-	at, log := front.Address{Basin: a.basin.Name, Stream: name}, a.log.With("stream", name)
-	failed := func(err error) error {
-		return fmt.Errorf("stream %s in basin %s of the init file: %w", human.Quote(name), at.Basin, err)
+func (a applier) changeBasin(ctx context.Context, was s2.BasinConfig) (err error) {
+	is := a.basin.over(was)
+	if !reflect.DeepEqual(completed(is), completed(was)) {
+		is, err = a.service.ChangeBasin(ctx, a.basin.Name, func(old s2.BasinConfig) (s2.BasinConfig, error) { return a.basin.over(old), nil })
+		if err != nil {
+			return err
+		}
+		a.log.Info("the init file has changed a basin"+onlyNewStreams, "was", asJSON(was), "config", asJSON(is))
 	}
-	was, err := a.service.StreamConfig(ctx, at)
-	if err != nil && !s2.HasCode(err, s2.CodeStreamNotFound) {
-		return failed(err)
-	}
-	info, result, err := a.service.EnsureStream(ctx, at, declared)
-	if err != nil {
-		return failed(err)
-	}
-	config := declared.Over(a.basin.Config.DefaultStreamConfig.forAPI()).Over(s2.DefaultStreamConfig())
-	switch {
-	case result == front.Noop:
-	case result == front.Created:
-		log.Info("the init file has created a stream", "config", asJSON(config))
-	case keepsLess(was, config):
-		log.Warn("the init file has changed a stream, so that it drops records or is deleted sooner: "+
-			"to keep a setting made through the API, put it into the file too", "was", asJSON(was), "config", asJSON(config))
-	default:
-		log.Info("the init file has changed a stream", "was", asJSON(was), "config", asJSON(config))
-	}
-	if a.basin.Config.StreamCipher != nil && info.Cipher == nil {
-		log.Warn("a stream of the init file is not encrypted: it is older than its basin's stream_cipher")
+	if keeps, asked := keptLonger(defaultsOf(is), defaultsOf(a.basin.config())); keeps != "" {
+		a.log.Warn("a basin keeps a longer default than the init file gives"+neverShortens,
+			"keeps", keeps, "set", strings.Join([]string{a.spell.Command("nova basin set"), asked, a.basin.Name}, " "))
 	}
 	return nil
 }
 
-// keepsLess reports whether a change shortens the life of records, or of an empty stream.
-func keepsLess(was, now s2.StreamConfig) bool {
-	was, now = was.Over(s2.DefaultStreamConfig()), now.Over(s2.DefaultStreamConfig())
-	shorter := func(was, now uint64) bool { return now != 0 && (was == 0 || now < was) } // 0 is for ever.
-	return shorter(was.RetentionPolicy.AgeSecs, now.RetentionPolicy.AgeSecs) ||
-		shorter(was.DeleteOnEmpty.MinAgeSecs, now.DeleteOnEmpty.MinAgeSecs)
+func (a applier) ensureStream(ctx context.Context, name string, declared s2.StreamConfig) error {
+	at, log := front.Address{Basin: a.basin.Name, Stream: name}, a.log.With("stream", name)
+	was, err := a.service.StreamConfig(ctx, at)
+	created := false
+	if s2.HasCode(err, s2.CodeStreamNotFound) {
+		_, err = a.service.CreateStream(ctx, at.Basin, s2.CreateStream{Stream: name, Config: &declared}, "")
+		if created = err == nil; created || s2.HasCode(err, s2.CodeExists) { // Another server or a client may be faster.
+			was, err = a.service.StreamConfig(ctx, at)
+		}
+	}
+	if err == nil && created {
+		log.Info("the init file has created a stream", "config", asJSON(was))
+	} else if err == nil {
+		err = cmp.Or(a.changeStream(ctx, at, was, declared, log), a.warnIfPlain(ctx, at, log))
+	}
+	if err != nil {
+		return fmt.Errorf("stream %s in basin %s of the init file: %w", human.Quote(name), at.Basin, err)
+	}
+	return nil
+}
+
+func (a applier) changeStream(ctx context.Context, at front.Address, was, declared s2.StreamConfig, log *slog.Logger) error {
+	declared = declared.Over(defaultsOf(a.basin.config()))
+	is, err := a.service.ChangeStream(ctx, at, func(old s2.StreamConfig) (s2.StreamConfig, error) { return noShorter(declared, old), nil })
+	if err != nil {
+		return err
+	}
+	if !reflect.DeepEqual(is, was) {
+		log.Info("the init file has changed a stream", "was", asJSON(was), "config", asJSON(is))
+	}
+	if keeps, asked := keptLonger(is, declared); keeps != "" {
+		log.Warn("a stream keeps a longer time than the init file gives"+neverShortens,
+			"keeps", keeps, "set", strings.Join([]string{a.spell.Command("nova stream set"), "-b", at.Basin, asked, remedy.Argument(at.Stream)}, " "))
+	}
+	return nil
+}
+
+func (a applier) warnIfPlain(ctx context.Context, at front.Address, log *slog.Logger) error {
+	if a.basin.Config.StreamCipher == nil {
+		return nil
+	}
+	list, err := a.service.ListStreams(ctx, at.Basin, s2.List{Prefix: at.Stream, Limit: 1})
+	if slices.ContainsFunc(list.Streams, func(s s2.StreamInfo) bool { return s.Name == at.Stream && s.Cipher == nil }) {
+		log.Warn("a stream of the init file is not encrypted: it is older than its basin's stream_cipher")
+	}
+	return err
 }
 
 func asJSON[Config s2.BasinConfig | s2.StreamConfig](c Config) string {

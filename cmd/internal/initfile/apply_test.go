@@ -22,11 +22,11 @@ type fillable struct {
 
 func (*fillable) ClearBasin(context.Context, string) error { return nil }
 
-func (s *fillable) EnsureStream(ctx context.Context, at front.Address, c s2.StreamConfig) (s2.StreamInfo, front.Provision, error) {
+func (s *fillable) CreateStream(ctx context.Context, basin string, r s2.CreateStream, token string) (s2.StreamInfo, error) {
 	if s.full.Load() {
-		return s2.StreamInfo{}, "", s2.Errorf(s2.CodeRateLimited, "full")
+		return s2.StreamInfo{}, s2.Errorf(s2.CodeRateLimited, "full")
 	}
-	return s.Service.EnsureStream(ctx, at, c)
+	return s.Service.CreateStream(ctx, basin, r, token)
 }
 
 // apply applies a file of one basin with the stream "s", and returns the log.
@@ -35,7 +35,7 @@ func apply(t *testing.T, s Service, basinConfig, streamConfig string) *strings.B
 	var log strings.Builder
 	f, err := parse([]byte(`{"basins":[{"name":"some-basin","config":{` + basinConfig + `},"streams":[{"name":"s","config":{` + streamConfig + `}}]}]}`))
 	if err == nil {
-		err = f.Apply(t.Context(), s, slog.New(slog.NewTextHandler(&log, nil)))
+		err = f.Apply(t.Context(), s, nil, slog.New(slog.NewTextHandler(&log, nil)))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func apply(t *testing.T, s Service, basinConfig, streamConfig string) *strings.B
 }
 
 func TestEveryChangeIsLogged(t *testing.T) {
-	const short, info, warn = `"default_stream_config":{"retention_policy":"5s"}`, `INFO msg="the init file has `, `WARN msg="the init file has `
+	const short, info = `"default_stream_config":{"retention_policy":"5s"}`, `INFO msg="the init file has `
 	s := &fillable{Service: memory.New()}
 	for _, c := range []struct {
 		basin, stream string
@@ -53,11 +53,11 @@ func TestEveryChangeIsLogged(t *testing.T) {
 		{short, "", []string{info + "created a basin", info + "created a stream"}},
 		{short, "", nil},
 		{short, `"retention_policy":"infinite"`, []string{info + "changed a stream"}},
-		{short, "", []string{warn + "changed a stream, so that it drops records"}},
-		{short, `"delete_on_empty":{"min_age":"1h"}`, []string{warn + "changed a stream"}},
-		{"", "", []string{info + "changed a basin: existing streams keep their settings", info + "changed a stream"}},
-		{short, "", []string{warn + "changed a basin", warn + "changed a stream"}},
-		{short + `,"stream_cipher":"aes-256-gcm"`, "", []string{info + "changed a basin", "is not encrypted"}},
+		{short, "", []string{`set="nova stream set -b some-basin --max-age 5s s"`}},
+		{short, `"delete_on_empty":{"min_age":"1h"}`, []string{"--max-age 5s --delete-on-empty 1h s"}},
+		{"", `"timestamping":{"mode":"arrival"}`, []string{info + "changed a basin: existing streams keep their settings", info + "changed a stream"}},
+		{short, `"retention_policy":"infinite"`, []string{"nova basin set --max-age 5s some-basin", info + "changed a stream"}},
+		{`"stream_cipher":"aes-256-gcm"`, "", []string{info + "changed a basin", "is not encrypted"}},
 	} {
 		log := apply(t, s, c.basin, c.stream).String()
 		fits := strings.Count(log, "\n") == len(c.want)
