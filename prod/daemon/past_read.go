@@ -66,7 +66,7 @@ func (p *Past) Bytes(ctx context.Context, id, from uint64) (bytes int64, err err
 			add(s.Chunk.First, s.Chunk.End(), s.Chunk.Len)
 		}
 		for _, e := range ref.Entries {
-			add(e.First, e.End(), e.Bytes)
+			add(e.First, e.End(), e.Footer.Off)
 		}
 		return nil
 	})

@@ -5,12 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/internal/testkit/tier"
+	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/access"
 	"nova/prod/internal/tenant"
@@ -96,6 +101,39 @@ func TestStoredBytesOutlastARestartAndGoWithADeletion(t *testing.T) {
 		s.expect(alice, "POST /streams/a3/records", trimFirst, 200, "")
 		time.Sleep(30 * time.Second)
 		s.expect(alice, "POST /streams/a3/records", batchOfSize(1), 200, "")
+	})
+}
+
+func TestARewriteLeavesATenantsStoredBytesAlone(t *testing.T) {
+	tier.Long(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSecured(t, func(d *core.Dials) { d.Linger[core.Standard], d.AgeCap[core.Standard] = 40_000, 40_000 })
+		s.restartFront(front.TenantLimits{StoredBytes: 10 << 10})
+		auditor, err := s.cluster.StartAuditor(daemon.AuditorConfig{ID: "auditor"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer auditor.Kill()
+		token := s.issueFor("acme")
+		s.expect(token, "PUT /streams/acme", "", 201, "")
+		const appends, word, encoded = 300, `{"records":[{"body":"word"}]}`, 13
+		for range appends {
+			s.expect(token, "POST /streams/acme/records", word, 200, "")
+		}
+		for _, waits := range []bool{true, false} {
+			time.Sleep(map[bool]time.Duration{true: 6 * time.Second, false: 2 * time.Minute}[waits])
+			rows, _, err := s.leader.Session.Scan(t.Context(), keys.Ref(0, 0), keys.Ref(math.MaxUint64, 0), appends)
+			last, damaged := format.DecodeRef(rows[len(rows)-1].Val)
+			if err != nil || damaged != nil || (last.Kind == format.SpanRow) != waits {
+				t.Fatalf("the last ref is %+v: %v, %v", last, err, damaged)
+			}
+			ofTenant, err := usage.MeasureTenant(t.Context(), s.cluster, tenant.ID{Basin: basinName, Stream: "acme"})
+			basins, failed := usage.Measure(t.Context(), s.cluster)
+			if ofTenant != appends*encoded || basins.Bytes[basinName] != ofTenant || errors.Join(err, failed) != nil {
+				t.Errorf("records wait: %v; the tenant stores %d bytes, and the basin %d: %v, %v", waits, ofTenant, basins.Bytes[basinName], err, failed)
+			}
+		}
+		s.expect(token, "POST /streams/acme/records", word, 200, "")
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
@@ -43,8 +44,8 @@ type secured struct {
 	tokens *front.Tokens
 }
 
-func newSecured(t *testing.T) *secured {
-	s, path := &secured{fleet: newFleet(t)}, filepath.Join(t.TempDir(), "tokens")
+func newSecured(t *testing.T, changes ...func(*core.Dials)) *secured {
+	s, path := &secured{fleet: newFleet(t, changes...)}, filepath.Join(t.TempDir(), "tokens")
 	admin, line, err := front.NewToken(front.Right{Basin: "*", May: []front.Operation{front.MayRead, front.MayAppend, front.MayManage}})
 	unwritten := os.WriteFile(path, line, 0o600)
 	tokens, unread := front.ReadTokens(path, nil)

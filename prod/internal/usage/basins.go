@@ -60,7 +60,7 @@ var (
 	appendedBytes = prometheus.NewDesc("nova_basin_appended_bytes_total", "Metered bytes of the batches that this process has acknowledged", basinLabel, nil)
 	reads         = prometheus.NewDesc("nova_basin_reads_total", "Reads that this process has served; a session or a follower counts once", basinLabel, nil)
 	readBytes     = prometheus.NewDesc("nova_basin_read_bytes_total", "Metered bytes of the records that this process has sent to readers", basinLabel, nil)
-	storedBytes   = prometheus.NewDesc("nova_basin_stored_bytes", "Bytes that one copy of a basin's records takes in the buckets: the same in every auditor", basinLabel, nil)
+	storedBytes   = prometheus.NewDesc("nova_basin_stored_bytes", "Bytes of a basin's records as they are encoded, without footers and replicas: the same in every auditor", basinLabel, nil)
 
 	limitLabel     = []string{"limit"}
 	tenantLimit    = prometheus.NewDesc("nova_tenant_limit", "The value of each of --tenant-limits; 0 is no limit", limitLabel, nil)

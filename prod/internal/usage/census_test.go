@@ -79,7 +79,7 @@ const streamBytes = 1000
 // basinOf is a basin with n streams, whose ids are a stride apart.
 func basinOf(name string, n, first, stride int) []series {
 	id := func(i int) uint64 { return uint64(first + i*stride) }
-	entry := format.Entry{Count: 1, Bytes: streamBytes, Footer: format.FooterWindow{Off: streamBytes - 100, Len: 100}}
+	entry := format.Entry{Count: 1, Bytes: streamBytes + 100, Footer: format.FooterWindow{Off: streamBytes, Len: 100}}
 	ref := format.Ref{Kind: format.CatalogRow, End: 1, Entries: []format.Entry{entry}}
 	return []series{
 		oneRow(keys.Basin(name), ""),

@@ -30,10 +30,10 @@ const (
 // sizedStream is what a measurement knows of one stream. A waiting ref is a span row: its records wait
 // for a rewrite.
 type sizedStream struct {
-	id          uint64
-	basin       unique.Handle[string]
-	watermark   uint64 // 0 unless it was read
-	bytes, live int64  // that its refs name; the second without trimmed records
+	id        uint64
+	basin     unique.Handle[string]
+	watermark uint64 // 0 unless it was read
+	bytes     int64  // of its live records
 
 	lastKey string // of the refs that were read
 	end     uint64 // the sequence number after those refs
@@ -59,11 +59,11 @@ func (s *sizedStream) add(r core.Row) (waits bool) {
 	if err != nil {
 		return false
 	}
-	s.live += liveBytes(&ref, max(s.watermark, s.end)) // A rewrite between two requests can repeat records.
-	s.bytes, s.end = s.bytes+refBytes(&ref), ref.End
+	s.bytes += liveBytes(&ref, max(s.watermark, s.end)) // A rewrite between two requests can repeat records.
+	s.end = ref.End
 	if ref.Kind == format.SpanRow {
 		s.waitingRefs++
-		s.waiting = extent{s.waiting.records + ref.End - ref.First, s.waiting.bytes + refBytes(&ref)}
+		s.waiting = extent{s.waiting.records + ref.End - ref.First, s.waiting.bytes + liveBytes(&ref, 0)}
 		return true
 	}
 	for i := range ref.Entries {
@@ -130,7 +130,7 @@ func (z *sizer) finish(ctx context.Context, streams sizedStreams, budget int) (e
 			}
 		}
 		skipped, err := z.skippedBytes(ctx, s)
-		s.bytes, s.live = s.bytes+skipped, s.live+skipped
+		s.bytes += skipped
 		return err
 	})
 	return len(streams.unfinished()) > 0, err
@@ -159,9 +159,9 @@ func (z *sizer) readRefs(ctx context.Context, s *sizedStream, waiting int) error
 
 // skippedBytes is the size of the records after the refs that were read.
 //
-// If those refs have every earlier record, the writer record gives it exactly, but for the footers of settled
-// objects. That fails for a stream that was migrated from format 0, whose absorbed bytes begin with the
-// migration. Otherwise the records count as the mean of those in the first waiting refs and in the last ref.
+// If those refs have every earlier record, the writer record gives it exactly. That fails for a stream
+// that was migrated from format 0, whose absorbed bytes begin with the migration.
+// Otherwise the records count as the mean of those in the first waiting refs and in the last ref.
 func (z *sizer) skippedBytes(ctx context.Context, s *sizedStream) (int64, error) {
 	if s.absorbed.records <= s.end {
 		return 0, nil

@@ -64,7 +64,7 @@ type measurement struct {
 	streams map[string]float64 // by basin
 }
 
-// Measure adds up the chunks and settled objects that the refs of each basin's streams name.
+// Measure adds up the live bytes of each basin's streams. Trimmed records count until retention has dropped them.
 func Measure(ctx context.Context, meta Reader) (Stored, error) {
 	return measureAfter(ctx, meta, Stored{})
 }
@@ -157,7 +157,7 @@ func (m *measurement) addWindow(ctx context.Context, w Window, budget int) error
 	for _, s := range streams {
 		byBasin[s.basin.Value()] += s.bytes
 		m.streams[s.basin.Value()] += w.Share
-		m.Largest.add(s.id, s.live)
+		m.Largest.add(s.id, s.bytes)
 	}
 	for basin, sum := range byBasin {
 		m.Bytes[basin] += int64(float64(sum) * w.Share)
@@ -221,16 +221,4 @@ func (m *measurement) measureIfSmall(ctx context.Context, basin string) error {
 	}
 	m.Bytes[basin], m.small[basin] = bytes, size{bytes, m.At}
 	return nil
-}
-
-func refBytes(ref *format.Ref) (bytes int64) {
-	for i := range ref.Spans {
-		bytes += ref.Spans[i].Chunk.Len
-	}
-	for i := range ref.Entries {
-		if !ref.Entries[i].Lost {
-			bytes += ref.Entries[i].Bytes
-		}
-	}
-	return bytes
 }

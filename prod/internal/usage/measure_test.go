@@ -31,7 +31,7 @@ type records struct{ n, size int64 }
 const footerBytes = 100
 
 func (h *history) stored() int64 {
-	return int64(h.streams) * (h.settled.n*(h.settled.size+footerBytes) + h.waiting.n*h.waiting.size + h.middle)
+	return int64(h.streams) * (h.settled.n*h.settled.size + h.waiting.n*h.waiting.size + h.middle)
 }
 
 func (h *history) series() []series {

@@ -11,7 +11,8 @@ import (
 	"nova/prod/internal/tenant"
 )
 
-// liveBytes is about what one copy of a ref's live records takes, from a sequence number on.
+// liveBytes is the size of the chunks of a ref's live records, from a sequence number on. It leaves out footers, so a
+// rewrite does not change it. Of a partly trimmed chunk or object it counts the live records' share by their number.
 func liveBytes(ref *format.Ref, from uint64) (sum int64) {
 	add := func(bytes int64, first, count, live uint64) {
 		if dead := max(first, live) - first; dead < count {
@@ -24,7 +25,7 @@ func liveBytes(ref *format.Ref, from uint64) (sum int64) {
 	}
 	for i := range ref.Entries {
 		if e := &ref.Entries[i]; !e.Lost {
-			add(e.Bytes, e.First, e.Count, max(from, e.LiveFrom))
+			add(e.Footer.Off, e.First, e.Count, max(from, e.LiveFrom))
 		}
 	}
 	return sum
@@ -65,7 +66,7 @@ func MeasureTenant(ctx context.Context, meta Reader, t tenant.ID) (bytes int64, 
 		return 0, err
 	}
 	for _, s := range streams {
-		bytes += s.live
+		bytes += s.bytes
 	}
 	return bytes, nil
 }
