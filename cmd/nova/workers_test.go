@@ -85,10 +85,6 @@ func TestTheRecipeForAWorker(t *testing.T) {
 	w := newWorkerShell(t)
 	for _, example := range strings.Split("\n"+blocks(t, workersPage, "console"), "\n$ ")[1:] {
 		line, output, _ := strings.Cut(example, "\n")
-		if strings.HasPrefix(line, "sleep ") {
-			w.awaitTails()
-			continue
-		}
 		pattern := strings.NewReplacer("1797595200000", `\d{13}`, `"1"`, `"\d+"`).Replace(regexp.QuoteMeta(strings.TrimSpace(output)))
 		w.says(0, "^"+pattern+"\n$", line)
 	}
@@ -102,7 +98,7 @@ func TestAWorkerOnTheCommandLine(t *testing.T) {
 	w.says(1, "nova basin create", worker)
 	w.says(0, "", "nova basin create --create-on-append "+workersBasin)
 	for flags, remedy := range map[string]string{
-		"--prefix u/": "needs --positions", "--positions p": "needs --prefix", "s --prefix u/ --positions p": "either",
+		"--prefix u/ --follow": "needs --positions", "--positions p": "needs --prefix", "s --prefix u/ --positions p": "either",
 		"--prefix u/ --positions p --limit 1": "--limit is for a single stream",
 		"s --exec cat":                        "--exec needs --prefix", "--prefix u/ --positions p --exec ' '": "--exec is empty",
 	} {
@@ -110,23 +106,19 @@ func TestAWorkerOnTheCommandLine(t *testing.T) {
 	}
 
 	w.says(0, "", `printf '%s\n' '{"body":"one\nu/x\tforged"}' | `+stream+` append --json "$(printf 'u/a\tb')" && `+stream+` fence "$(printf 'u/a\tb')" token`)
-	w.awaitTails()
 	w.says(0, `^"u/a\\tb"\tone\n"u/a\\tb"\tu/x\tforged\n$`, worker)
 	w.says(0, "^$", worker)
 	w.says(0, "^one", "NOVA_PREFIX=u/ NOVA_POSITIONS=p "+stream+` read "$(printf 'u/a\tb')"`)
 
 	w.says(0, "", "seq 3 | "+stream+" append u/gap && "+stream+" trim u/gap 2")
-	w.awaitTails()
 	w.says(1, "^nova: u/gap: records 0 to 1 were trimmed or have expired\nu/gap\t3\nnova: some records were gone", worker)
 
 	w.says(0, "", "head -c 32 /dev/zero | base64 > key && nova basin set --cipher aes-256-gcm "+workersBasin+
 		" && echo secret | "+stream+" append --encryption-key-file key u/encrypted && echo plain | "+stream+" append u/gap")
-	w.awaitTails()
 	w.says(1, "(?s)u/gap\tplain\n.*1 stream could not be read.*--encryption-key-file", worker)
 	w.says(0, "^u/encrypted\tsecret\n$", worker+" --encryption-key-file key")
 
-	piped := strings.TrimSuffix(worker, " --exec cat")
-	follower := w.command("exec " + piped + " --follow")
+	follower := w.command("exec " + worker + " --follow")
 	out, err := follower.StdoutPipe()
 	w.must(err)
 	w.must(follower.Start())
@@ -137,11 +129,25 @@ func TestAWorkerOnTheCommandLine(t *testing.T) {
 	w.says(1, "another worker uses", worker)
 	w.must(follower.Process.Signal(syscall.SIGTERM))
 	w.must(follower.Wait())
-	w.says(0, "^$", worker)
+	w.says(0, "^(u/gap\tfollowed\n)?$", worker) // The signal may have met the batch.
 
 	w.says(0, "", "echo last | "+stream+" append u/gap")
-	w.says(0, "^nova: warning: the output is a pipe.*\nu/gap\tlast\n$", piped+" --follow | head -1")
+	w.says(1, "cannot be a pipe", "{ "+strings.TrimSuffix(worker, " --exec cat")+" | gzip >/dev/full; } || exit 1")
+	w.says(0, "^u/gap\tlast\n$", worker)
 	w.says(1, "p is damaged at line 2", "sed 2s/u/v/ p > q && mv q p && "+worker)
+}
+
+// An export that follows an append at once has its records, in a stream that the append has created.
+func TestAnExportHasWhatWasJustAppended(t *testing.T) {
+	tier.Processes(t)
+	t.Parallel()
+	w := newWorkerShell(t)
+	const stream = "nova stream -b " + workersBasin
+	w.says(0, "", "nova basin create --create-on-append "+workersBasin)
+	for user, rest := range []string{"--positions p --json >export && wc -l <export", "--json | wc -l", "| wc -l"} {
+		w.says(0, "\n *10\n$", fmt.Sprintf("seq 10 | %[1]s append users/%[2]d/chat && %[1]s read --prefix users/%[2]d/ %[3]s",
+			stream, user, rest))
+	}
 }
 
 // The Python of docs/workers.md takes each record once, through a trim, a narrower prefix and a new stream of an old

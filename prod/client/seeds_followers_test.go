@@ -128,7 +128,7 @@ func (memoryStore) TokenRights(context.Context, string) (front.Rights, error) {
 
 func (m memoryStore) Origin() (string, uint32) { return "cluster", m.generation }
 
-func (m memoryStore) ListTails(context.Context, string, s2.List) ([]s2.StreamTail, bool, error) {
+func (m memoryStore) ListTails(context.Context, string, s2.List, s2.Tails) ([]s2.StreamTail, bool, error) {
 	tail := m.tail()
 	return []s2.StreamTail{{StreamInfo: s2.StreamInfo{Name: "s"}, ID: m.open().ID(), MinTail: &tail.SeqNum, LastTimestamp: tail.Timestamp}}, false, nil
 }

@@ -96,7 +96,7 @@ func (r *modelRun) work(ctx context.Context) {
 		r.Errorf("a worker must flush before it ends: %d records are left", r.handled)
 	case err == nil && !r.Follow:
 		for _, v := range r.live {
-			if uint64(len(r.saved[v.ID])) < r.listed[v.ID] && !r.rolledBack && r.listed[v.ID] <= v.listed {
+			if uint64(len(r.saved[v.ID])) < r.listed[v.ID] && !r.rolledBack {
 				r.Errorf("a run that succeeds must reach the listed tails: %s is at %d of %d", v.Name, len(r.saved[v.ID]), r.listed[v.ID])
 			}
 		}

@@ -103,14 +103,15 @@ type idInGeneration struct {
 // version is a stream in one generation.
 type version struct {
 	s2.StreamTail
-	timestamps    []uint64
-	first, listed uint64
-	lost          *s2.LostRange
-	deleted       bool
-	trouble       s2.Code // of reads
-	failsOnce     bool    // the next read meets the shortest of outages
-	damage        damage
-	changed       time.Time
+	timestamps      []uint64
+	first, listed   uint64
+	listedAsCurrent uint64 // the tail in the last list of a run without Follow
+	lost            *s2.LostRange
+	deleted         bool
+	trouble         s2.Code // of reads
+	failsOnce       bool    // the next read meets the shortest of outages
+	damage          damage
+	changed         time.Time
 }
 
 const hanging s2.Code = "hangs"
@@ -196,11 +197,13 @@ func (s *modelSeed) restore(withCopies bool) {
 	}
 }
 
-// loseUnlisted gives other records the numbers from the listed tails on. After a fall, the worker may have had those.
+// loseUnlisted gives other records the numbers from the listed tails on. After a fall, or in a run without Follow,
+// the worker may have had those. The generation then has a second history, as after a disk's snapshot.
 func (s *modelSeed) loseUnlisted() {
 	for _, name := range s.names {
 		if v := s.live[name]; v != nil && v.lost == nil && v.first <= v.listed && v.listed < uint64(len(v.timestamps)) {
 			s.history, s.rolledBack = append(s.history, new(*v)), true
+			s.ended[s.generation] = s.ended[s.generation] || v.listed < v.listedAsCurrent
 			v.timestamps = v.timestamps[:v.listed]
 			s.append(name)
 		}
@@ -309,6 +312,10 @@ func (r *modelRun) list(request *http.Request) ([]byte, error) {
 			break
 		}
 		v := *r.live[name]
+		if request.FormValue("tails") == string(s2.CurrentTails) {
+			v.listed = uint64(len(v.timestamps))
+			r.live[name].listedAsCurrent = v.listed
+		}
 		if v.listed > 0 {
 			v.MinTail, v.LastTimestamp = &v.listed, v.timestamps[v.listed-1]
 		}

@@ -23,10 +23,11 @@ import (
 
 // A worker is killed, loses power, stalls, loses answers and changes its token, beside appends, trims, deletions, new streams of old
 // names, failovers, restores, and restores of copies. It gets every record that survives, in order, and is told of
-// every other. It repeats no record that it has saved, unless a copy was restored.
+// every other. It repeats no record that it has saved, unless a copy was restored. A run without Follow, with
+// positions or as an export, has every record that was acknowledged before it began.
 func TestSeedsOfAWorker(t *testing.T) {
 	tier.Computing(t)
-	coverage := steptest.Cover(t)
+	coverage := steptest.Cover(t, runAfterAppend, exportUnabsorbed, exportOfDeadStar)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c, coverage)
 		defer s.end()
@@ -36,6 +37,7 @@ func TestSeedsOfAWorker(t *testing.T) {
 		c.WaitingStep("await a round", 1, s.pause)
 		c.WaitingStep("crash", 1, s.crashWorker)
 		c.WaitingStep("delete", 1, s.delete)
+		c.WaitingStep("export", 2, s.export)
 		c.WaitingStep("fail over", 1, s.failOver)
 		c.WaitingStep("lose answers", 1, s.loseAnswers)
 		c.WaitingStep("pry", 1, s.pry)
@@ -67,16 +69,21 @@ type seed struct {
 	live        map[string]*modelStream // by name
 	all         []*modelStream          // also deleted ones, and those that a restored copy lacks
 	records     map[string]*modelRecord // by body
-	listedTails map[string]uint64       // the last of each id
+	listedTails map[listedAs]uint64     // the last of each
 	saved       map[streamKey]bool      // the worker has saved a position
 	toldGone    map[streamKey]bool
 	restored    bool
 	rolledBack  bool
+	rollBacks   int
+	acked       int // so many records are acknowledged
 	answersLost int // of the worker's next requests
 	reads       int // by the worker
 }
 
 type reader struct{ token, prefix, autoPrefix string }
+
+// listedAs is a stream's id, and the value of a list's parameter tails.
+type listedAs struct{ id, tails string }
 
 // streamKey has the name too, since a restored copy gives ids out again.
 type streamKey struct{ name, id string }
@@ -92,6 +99,8 @@ type modelStream struct {
 type modelRecord struct {
 	streamKey
 	seqNum   uint64
+	number   int // among the records of all streams
+	ackedAt  time.Time
 	previous *modelRecord
 
 	out, saved, reported bool
@@ -103,7 +112,7 @@ var streamNames = []string{"u/a", "u/b", "u/a/ %\n?", "u/c", "outside"}
 func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 	s := &seed{
 		cluster: newCluster(c), live: map[string]*modelStream{}, records: map[string]*modelRecord{},
-		listedTails: map[string]uint64{}, saved: map[streamKey]bool{}, toldGone: map[streamKey]bool{},
+		listedTails: map[listedAs]uint64{}, saved: map[streamKey]bool{}, toldGone: map[streamKey]bool{},
 	}
 	s.coverage, s.disk, s.over = coverage, memfs.New(1<<20), s.transport()
 	s.producer = s.client("", s.over)
@@ -164,12 +173,13 @@ func (s *seed) appendTo(name string) {
 	for range steptest.Pick(s.Case, "records", 1, 5) {
 		s.Locked(func() {
 			body := fmt.Sprint("record ", len(s.records))
-			m.last = &modelRecord{streamKey: m.streamKey, seqNum: m.end, previous: m.last}
+			m.last = &modelRecord{streamKey: m.streamKey, seqNum: m.end, number: len(s.records), previous: m.last}
 			s.records[body], m.end, batch.Records = m.last, m.end+1, append(batch.Records, client.Text(body))
 		})
 	}
 	_, err := s.stream(name).Append(s.Context(), batch)
 	s.must(err)
+	s.Locked(func() { s.acked, m.last.ackedAt = len(s.records), time.Now() })
 }
 
 // someStream returns one that exists.
@@ -238,6 +248,7 @@ func (s *seed) rollBack() {
 		}
 		s.live, s.all = streams, slices.AppendSeq(s.all, maps.Values(streams))
 		s.restored, s.rolledBack = true, true
+		s.rollBacks++
 		clear(s.listedTails)
 	})
 	s.restore(objects)

@@ -78,13 +78,20 @@ func (w *worker) runProcess(ctx context.Context, c *client.Client, options clien
 		w.Locked(func() { w.crashes("a system call") })
 		return nil
 	})
-	w.Locked(func() { w.process, w.buffered, w.flushed, w.handled = process, nil, nil, 0 })
+	var acked, rollBacks int
+	w.Locked(func() {
+		w.process, w.buffered, w.flushed, w.handled = process, nil, nil, 0
+		acked, rollBacks = w.acked, w.rollBacks
+	})
 	began := time.Now()
 	err := c.WorkOn(ctx, process, options)
 	w.Lock()
 	defer w.Unlock()
 	w.noteSaved()
 	if err == nil && !options.Follow {
+		if w.rollBacks == rollBacks { // Otherwise the model has streams that did not exist when the run began.
+			w.judgeComplete(acked, began)
+		}
 		return
 	}
 	w.Logf("the worker ends: %v", err)
@@ -294,7 +301,7 @@ func (w *worker) RoundTrip(r *http.Request) (*http.Response, error) {
 		w.reads++
 	} else if json.Unmarshal(body, &page) == nil {
 		w.noteSaved()
-		w.judgeTails(page)
+		w.judgeTails(page, r.URL.Query().Get("tails"))
 	}
 	if w.answersLost > 0 {
 		w.answersLost--
@@ -304,7 +311,7 @@ func (w *worker) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // judgeTails requires that a tail neither exceeds what was sent, nor falls while its stream exists.
-func (w *worker) judgeTails(page s2.TailList) {
+func (w *worker) judgeTails(page s2.TailList, tails string) {
 	for _, listed := range page.Streams {
 		m, tail := w.live[w.autoPrefix+listed.Name], uint64(0)
 		if m == nil || m.id != listed.ID {
@@ -313,10 +320,11 @@ func (w *worker) judgeTails(page s2.TailList) {
 		if listed.MinTail != nil {
 			tail = *listed.MinTail
 		}
-		if tail > m.end || tail < w.listedTails[m.id] {
-			w.Errorf("%q ends at %d, and is listed with the tail %d after %d", m.name, m.end, tail, w.listedTails[m.id])
+		as := listedAs{m.id, tails}
+		if tail > m.end || tail < w.listedTails[as] {
+			w.Errorf("%q ends at %d, and is listed with the tail %d after %d", m.name, m.end, tail, w.listedTails[as])
 		}
-		w.listedTails[m.id] = tail
+		w.listedTails[as] = tail
 	}
 }
 

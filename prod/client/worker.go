@@ -21,9 +21,10 @@ type Worker struct {
 	Basin, Prefix string
 	// Positions names the file that says how far each stream has been delivered. It is created if it is
 	// missing. Beside it are the files NAME.lock and, during a save, NAME.new.
+	// Without Follow it may be empty. The run is then an export, which delivers each stream from its start.
 	Positions string
-	// Follow keeps the worker running. Otherwise it ends at the tails that it has listed, which can lack
-	// the records of the last seconds.
+	// Follow keeps the worker running. Otherwise it ends once it has delivered every record that was
+	// acknowledged before it began.
 	Follow bool
 
 	// Handle takes the next records of a stream, including trims and fences. An error ends the work.
@@ -48,20 +49,21 @@ const (
 // reads those that have grown, and saves a position only after Handle and Flush have returned. Streams whose
 // last read has failed get at most half of the concurrent reads, so that they do not hold up the others.
 //
-// Without Follow, the error is nil if every stream was read up to its listed tail. With Follow, Work returns
-// the error of ctx when that ends. It then outlasts any outage that begins after the first list.
+// Without Follow, the error is nil only if every record that was acknowledged before the call is delivered, or is in a
+// Notice. With Follow, Work returns the error of ctx when that ends. It then outlasts any outage that begins after the
+// first list.
 func (c *Client) Work(ctx context.Context, w Worker) error {
 	return c.workOn(ctx, positions.System{}, w)
 }
 
 func (c *Client) workOn(ctx context.Context, disk positions.Disk, w Worker) error {
-	if w.Positions == "" || w.Handle == nil || w.Report == nil {
-		return errors.New("a worker needs Positions, Handle and Report")
+	if w.Handle == nil || w.Report == nil {
+		return errors.New("a worker needs Handle and Report")
 	}
 	if w.Room == nil {
 		w.Room = func() int { return math.MaxInt }
 	}
-	file, err := positions.Open(disk, w.Positions)
+	file, err := w.openPositions(disk)
 	if err != nil {
 		return err
 	}
@@ -74,6 +76,16 @@ func (c *Client) workOn(ctx context.Context, disk positions.Disk, w Worker) erro
 		return cmp.Or(unsaved, err)
 	}
 	return cmp.Or(err, unsaved)
+}
+
+func (w Worker) openPositions(disk positions.Disk) (*positions.File, error) {
+	switch {
+	case w.Positions != "":
+		return positions.Open(disk, w.Positions)
+	case w.Follow:
+		return nil, errors.New("a worker that follows needs Positions")
+	}
+	return positions.InMemory(), nil
 }
 
 // work is one call of Work. Only the requests of reads run on other goroutines.
@@ -213,7 +225,7 @@ func (r *work) save() error {
 func (r *work) failures() (mayPass bool, err error) {
 	var first *backlog
 	for _, b := range r.behind {
-		mayPass = mayPass || retryable(b.err)
+		mayPass = mayPass || isTemporary(b.err)
 		if first == nil || b.Name < first.Name {
 			first = b
 		}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +15,8 @@ import (
 // ErrOtherCluster is wrapped by the error of a worker whose positions are of another cluster than its servers.
 var ErrOtherCluster = errors.New("the positions are of another cluster")
 
-// errNoTails is the error of a server that does not know tails=true.
-var errNoTails = errors.New("the server cannot list tails: a worker needs Nova servers of a release after 0.9")
+// errNoTails is the error of a server that does not know the list's value of tails.
+var errNoTails = errors.New("the server cannot list tails: a worker needs Nova servers of a release after 0.9, and after 0.13 unless it follows")
 
 // needsAPerson reports whether a list would fail again, however long the worker waited.
 func needsAPerson(err error) bool {
@@ -24,9 +25,9 @@ func needsAPerson(err error) bool {
 }
 
 // listTails returns one page. It tries each server, since some may not be upgraded yet.
-func (c *Client) listTails(ctx context.Context, basin string, l s2.List) (page s2.TailList, err error) {
+func (c *Client) listTails(ctx context.Context, basin string, l s2.List, which s2.Tails) (page s2.TailList, err error) {
 	query := l.Query()
-	query.Set("tails", "true")
+	query.Set("tails", string(which))
 	for range c.stars {
 		r := &request{method: "GET", path: "/streams", query: query, basin: basin, repeatable: true, want: success{field: "has_more"}}
 		_, err = c.call(ctx, r, nil, &page)
@@ -48,17 +49,21 @@ func (r *work) list(ctx context.Context) error {
 	var origin s2.ListOrigin
 	seen, uniform := map[string]bool{}, true
 	isFirst := !r.listed
+	which := s2.CurrentTails
+	if r.Follow { // A later list has the rest, and these cost no request to a bucket.
+		which = s2.AbsorbedTails
+	}
 	r.listCost = 0
 	for l, more := (s2.List{Prefix: r.Prefix, Limit: sizes.Limit(s2.MaxPage, 2)}), true; more; {
 		began := time.Now()
-		page, err := r.c.listTails(ctx, r.Basin, l)
+		page, err := r.c.listTails(ctx, r.Basin, l, which)
 		r.listCost += min(time.Since(began), maxPageCost)
 		if err != nil {
 			return fmt.Errorf("list the streams of basin %s: %w", r.Basin, err)
 		}
 		if r.file.Cluster != "" && r.file.Cluster != page.Cluster {
 			return fmt.Errorf("%w: %s has those of %s, and the server is of %q. Check its address, "+
-				"or name a new file to have all records delivered again", ErrOtherCluster, r.Positions, r.file.Cluster, page.Cluster)
+				"or name a new file to have all records delivered again", ErrOtherCluster, cmp.Or(r.Positions, "this export"), r.file.Cluster, page.Cluster)
 		}
 		uniform = uniform && (l.StartAfter == "" || page.ListOrigin == origin)
 		r.file.Cluster, r.listed, origin, more = page.Cluster, true, page.ListOrigin, page.HasMore && len(page.Streams) > 0
@@ -103,7 +108,7 @@ func (r *work) compare(s s2.StreamTail, origin s2.ListOrigin) {
 	switch {
 	case p.Next == 0, tail == p.Next && s.LastTimestamp == p.Timestamp:
 		p.Generation = origin.Generation
-	case tail <= p.Next:
+	case tail == p.Next: // A lower tail proves nothing: a run without Follow delivers records before they are absorbed.
 		p.Generation = 0
 	}
 	r.file.Put(p)

@@ -42,7 +42,7 @@ type readResult struct {
 // readBacklog reads one batch from a position, or nothing new if the position must be checked. It begins with the last
 // delivered record, to compare it. Within a generation, one that is gone, was skipped or fails alone is passed over.
 func (c *Client) readBacklog(ctx context.Context, basin string, b *backlog, p positions.Position) readResult {
-	if !b.isChecked(p) {
+	if !b.isChecked(p) || minTail(b.StreamTail) < p.Next {
 		return c.readFromLast(ctx, basin, b, p, 0)
 	}
 	most := sizes.Limit[uint64](s2.MaxBatchRecords, 2) >> (2 * b.failures) // A shorter read may succeed.
@@ -90,11 +90,14 @@ func (c *Client) readBatch(ctx context.Context, basin string, b *backlog, from, 
 	return readResult{of: b, batch: batch, err: err, star: star}
 }
 
-// readerOf returns a reader that only the listed stream, cluster and generation answer.
+// readerOf returns a reader that only the listed stream, cluster and generation answer. It opens no idle stream.
 func (c *Client) readerOf(basin string, b *backlog) batchReader {
 	return batchReader{
-		s:          c.Stream(basin, b.Name),
-		conditions: []string{"If-Match", b.ID, ClusterHeader, b.origin.Cluster, s2.GenerationHeader, fmt.Sprint(b.origin.Generation)},
+		s: c.Stream(basin, b.Name),
+		conditions: []string{
+			"If-Match", b.ID, ClusterHeader, b.origin.Cluster, s2.GenerationHeader, fmt.Sprint(b.origin.Generation),
+			s2.LeaveIdleHeader, "true",
+		},
 	}
 }
 
@@ -103,6 +106,7 @@ func (r *work) take(ctx context.Context, result readResult) error {
 	b, tail := result.of, minTail(result.of.StreamTail)
 	p, _ := r.file.Get(b.ID)
 	b.queued = false
+	wasChecked := b.isChecked(p)
 	refusal, _ := errors.AsType[*s2.Error](result.err)
 	isLost := refusal != nil && refusal.Lost != nil
 	if result.unchecked != nil && (result.err == nil || isLost) {
@@ -115,8 +119,9 @@ func (r *work) take(ctx context.Context, result readResult) error {
 	case result.diverged: // Nothing says since when, so the stream begins anew.
 		r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next, Missed: true})
 		p.Next, p.Timestamp, p.Generation = 0, 0, b.origin.Generation
-	case !b.isChecked(p) && (result.err == nil || isLost):
+	case !wasChecked && (result.err == nil || isLost):
 		p = r.adopt(b, p, result.batch.Records)
+	case tail < p.Next && (result.err == nil || isLost): // The read has only compared the last delivered record.
 	case isLost && refusal.Lost.First > p.Next: // The records before them are trimmed.
 		p = r.skip(Trimmed, p, min(refusal.Lost.First, tail))
 	case isLost && refusal.Lost.Last >= p.Next:
@@ -140,6 +145,8 @@ func (r *work) take(ctx context.Context, result readResult) error {
 		r.enqueue(b)
 	case p.Next == tail:
 		p.Timestamp = cmp.Or(p.Timestamp, b.LastTimestamp) // The last record may have been skipped.
+		delete(r.behind, b.ID)
+	case wasChecked: // The delivered records are not absorbed yet. The next list has them compared again.
 		delete(r.behind, b.ID)
 	default: // The metastore has fallen back, and is yet to absorb the records again. Until then they can be lost.
 		p.Generation = 0
@@ -195,6 +202,10 @@ func (r *work) adopt(b *backlog, p positions.Position, found []s2.SequencedRecor
 	return p
 }
 
+// isTemporary reports whether a read that has failed may succeed after the next list. A current tail can have records
+// that are stored, and that their star serves only once the store has confirmed them.
+func isTemporary(err error) bool { return retryable(err) || errors.As(err, new(*s2.OutOfRange)) }
+
 // backOff lets a stream wait for a later list. An outage may end at any time. A refusal mostly lasts, as that
 // of an unfinished recovery does, and steady polling would alert the operator.
 func (r *work) backOff(b *backlog, err error) {
@@ -204,7 +215,7 @@ func (r *work) backOff(b *backlog, err error) {
 	}
 	b.failures++
 	b.err, b.retryAt = err, b.readAt.Add(min(time.Second<<min(b.failures, 10), longest))
-	isNews := !retryable(err) || b.failures > 2 // A failover is none.
+	isNews := !isTemporary(err) || b.failures > 2 // A failover is none.
 	if isOutage {
 		isNews = b.failures%3 == 0 // That is about once a minute.
 	}

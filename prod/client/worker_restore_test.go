@@ -27,7 +27,7 @@ type listed struct{ *memory.Service }
 
 func (listed) Origin() (string, uint32) { return "cluster", 2 }
 
-func (l listed) ListTails(ctx context.Context, _ string, _ s2.List) ([]s2.StreamTail, bool, error) {
+func (l listed) ListTails(ctx context.Context, _ string, _ s2.List, _ s2.Tails) ([]s2.StreamTail, bool, error) {
 	stream, err := l.Open(ctx, front.Address{Basin: basin, Stream: "s"}, front.ToRead)
 	if err != nil {
 		return nil, false, err
@@ -118,7 +118,8 @@ func TestWhatAWorkersComparisonCosts(t *testing.T) {
 			if got != 1 {
 				c.Errorf("the worker gets %d records for one", got)
 			}
-			return cl.recordsFetched.Load() - before
+			const forTails = 2 // The list looks for a further slot, and for one that would prove that slot lost.
+			return cl.recordsFetched.Load() - before - forTails
 		}
 		deliverOne()
 		warm := deliverOne()

@@ -166,3 +166,34 @@ func TestAStreamThatFailsDelaysNoOther(t *testing.T) {
 		})
 	}
 }
+
+// A current tail has a slot as soon as it is stored, and the star serves it once the store has answered.
+func TestARunWaitsForListedRecordsThatAreNotServedYet(t *testing.T) {
+	withStub(t, map[string]uint64{"s": 4}, func(s *stub) {
+		began := time.Now()
+		s.positions = ""
+		s.refuse = func(string, uint64) error {
+			if time.Since(began) < time.Second {
+				return &s2.OutOfRange{}
+			}
+			return nil
+		}
+		s.wantError(s.work(s.Context(), false), "<nil>")
+		s.wantEvents("were trimmed", "s 2-3")
+		s.wantError(s.work(s.Context(), true), "follows needs Positions")
+	})
+}
+
+// A follower's list lacks what a run without Follow has just delivered. That is no sign of a restore.
+func TestAFollowerTakesOverPositionsBeyondItsTails(t *testing.T) {
+	withStub(t, map[string]uint64{"s": 4, "trimmed": 2}, func(s *stub) {
+		s.wantError(s.work(s.Context(), false), "<nil>")
+		s.events, s.tails["s"], s.tails["trimmed"] = nil, 3, 1
+		s.follow()
+		time.Sleep(7 * time.Second)
+		s.wantEvents()
+		s.locked(func() { s.tails = map[string]uint64{"s": 5} })
+		time.Sleep(7 * time.Second)
+		s.wantEvents("trimmed was deleted", "s 4-4")
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/prod/exec"
@@ -51,9 +52,21 @@ func (s *Session) Pressure() *pressure.Gauge { return &s.c.pressure }
 
 // TailWithoutLeader is Star.Tail by reads alone. It costs requests to the stores.
 func (s *Session) TailWithoutLeader(ctx context.Context, id uint64) (_ serve.Tail, unabsorbed []serve.Extent, err error) {
+	end, err := s.findEnd(ctx, id)
+	return end.Tail, end.Extents, err
+}
+
+// UnabsorbedSlots returns the footers of the committed slots that are not absorbed, in the chain that has a stream's
+// newest records. Like TailWithoutLeader it writes nothing.
+func (s *Session) UnabsorbedSlots(ctx context.Context, id uint64) ([]format.Footer, error) {
+	end, err := s.findEnd(ctx, id)
+	return end.Footers.Footers, err
+}
+
+func (s *Session) findEnd(ctx context.Context, id uint64) (serve.FindEnd, error) {
 	ctx, done, err := s.beginCall(ctx)
 	if err != nil {
-		return serve.Tail{}, nil, err
+		return serve.FindEnd{}, err
 	}
 	defer done()
 	var m serve.FindEnd
@@ -65,15 +78,15 @@ func (s *Session) TailWithoutLeader(ctx context.Context, id uint64) (_ serve.Tai
 	}))
 	switch {
 	case err != nil:
-		return serve.Tail{}, nil, fmt.Errorf("find the end of stream %d: %w", id, err)
+		return serve.FindEnd{}, fmt.Errorf("find the end of stream %d: %w", id, err)
 	case verdict != core.Done:
-		return serve.Tail{}, nil, fmt.Errorf("find the end of stream %d: %s", id, s.c.whoIsAway())
+		return serve.FindEnd{}, fmt.Errorf("find the end of stream %d: %s", id, s.c.whoIsAway())
 	}
 	s.footers.add(m.Footers)
-	return m.Tail, m.Extents, ReasonError(m.Reason)
+	return m, ReasonError(m.Reason)
 }
 
-// knownFooters spares TailWithoutLeader the slots that it has read before.
+// knownFooters spares findEnd the slots that it has read before.
 type knownFooters struct {
 	mu    sync.Mutex
 	known serve.KnownFooters

@@ -10,16 +10,16 @@ import (
 	"nova/prod/s2"
 )
 
-// Tails is what a Service may implement to answer a list of streams with tails=true.
+// Tails is what a Service may implement to answer a list of streams with tails.
 type Tails interface {
 	// ListTails is ListStreams with ids and tails. It fails rather than leave a stream out.
-	ListTails(ctx context.Context, basin string, l s2.List) (page []s2.StreamTail, more bool, err error)
+	ListTails(ctx context.Context, basin string, l s2.List, which s2.Tails) (page []s2.StreamTail, more bool, err error)
 	// Origin returns the id of the cluster, and its generation.
 	Origin() (cluster string, generation uint32)
 }
 
 // listTails refuses a page that has a stream whose tail the token may not learn: a worker must not miss it silently.
-func (h *handler) listTails(w http.ResponseWriter, r *http.Request, rights Rights, basin string, l s2.List) error {
+func (h *handler) listTails(w http.ResponseWriter, r *http.Request, rights Rights, basin string, l s2.List, which s2.Tails) error {
 	mayLearnTail := func(stream string) error { return rights.Check(basin, stream, s2.OpRead, s2.OpCheckTail) }
 	if err := mayLearnTail(""); err != nil {
 		return err
@@ -30,7 +30,7 @@ func (h *handler) listTails(w http.ResponseWriter, r *http.Request, rights Right
 	}
 	listing := access.Listing[s2.StreamTail]{
 		Op: s2.OpListStreams, Basin: basin, Name: func(s s2.StreamTail) string { return s.Name },
-		Fetch: func(l s2.List) ([]s2.StreamTail, bool, error) { return tails.ListTails(r.Context(), basin, l) },
+		Fetch: func(l s2.List) ([]s2.StreamTail, bool, error) { return tails.ListTails(r.Context(), basin, l, which) },
 	}
 	page, more, err := listing.Page(rights, l)
 	for i := range page {

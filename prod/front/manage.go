@@ -220,12 +220,12 @@ func (h *handler) listStreams(w http.ResponseWriter, r *http.Request) error {
 	}
 	l.Prefix = rights.AutoPrefix + l.Prefix
 	l.StartAfter = rights.AutoPrefix + l.StartAfter // This also skips a stream whose whole name is the prefix.
-	withTails, err := s2.ParseTails(r.URL.Query())
+	tails, err := s2.ParseTails(r.URL.Query())
 	if err != nil {
 		return err
 	}
-	if withTails {
-		return h.listTails(w, r, rights, basin, l)
+	if tails != "" {
+		return h.listTails(w, r, rights, basin, l, tails)
 	}
 	page, more, err := access.Listing[s2.StreamInfo]{
 		Op: s2.OpListStreams, Basin: basin, Name: func(s s2.StreamInfo) string { return s.Name },

@@ -170,6 +170,11 @@ func (s *Service) open(ctx context.Context, q *resolve.Request, k *known) (*stre
 	if err != nil {
 		return nil, err
 	}
+	if leavesIdle(q) {
+		if idle := s.readIdle(ctx, q, k); idle != nil {
+			return idle, nil
+		}
+	}
 	moves := s.moves.count.Load()
 	star, err := s.lead(ctx, k, q.Try)
 	if err != nil && s.admit(core.RefuseTrims) != nil {

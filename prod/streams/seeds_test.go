@@ -291,7 +291,7 @@ func (s *seed) damage() {
 	case keys.Token("zz"):
 		_, err = service.TokenRights(ctx, access.NewToken("zz"))
 	default:
-		if _, _, err := service.ListTails(ctx, s.at.Basin, s2.List{Limit: 9}); err == nil && key != keys.Star("zz") {
+		if _, _, err := service.ListTails(ctx, s.at.Basin, s2.List{Limit: 9}, s2.AbsorbedTails); err == nil && key != keys.Star("zz") {
 			s.Fatal("a list of tails must fail rather than leave a stream out")
 		}
 		s.list()

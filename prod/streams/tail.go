@@ -21,6 +21,7 @@ type requestTail struct {
 	confirmed *s2.Position // the last result of Tail, until the next Read
 	awaited   *uint64      // the record of the last Await, until the next Tail or Read
 
+	leavesIdle bool           // no star is asked to lead the stream; see readIdle
 	reached    bool           // a Read has come to the tail, so the request gets all that follows, trimmed or not
 	ofLeader   bool           // the leader has given the last tail
 	unabsorbed []serve.Extent // otherwise: where the last records are
@@ -83,7 +84,7 @@ func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
 func (s *stream) findTail(ctx context.Context) (s2.Position, error) {
 	gauge := s.service.Session.Pressure()
 	s.tail.ofLeader, s.tail.unabsorbed = false, nil
-	if !gauge.Full() {
+	if !gauge.Full() && !s.tail.leavesIdle {
 		waiting := s.service.tailContext()
 		tail, err := s.askLeader(waiting)
 		if err == nil {

@@ -171,7 +171,7 @@ func follow(c *populated) {
 	}
 	idle, idlePostgres := cores()
 
-	worker, d := c.currentWorker("--follow"), &deliveries{sent: map[string]time.Time{}}
+	worker, d := c.currentWorker("--follow", "--exec", "cat"), &deliveries{sent: map[string]time.Time{}}
 	out, err := worker.StdoutPipe()
 	check(c.b, err)
 	check(c.b, worker.Start())

@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -21,16 +19,17 @@ import (
 	"nova/internal/testkit/steptest"
 )
 
-// A stream grows and is trimmed between the runs of a worker. Each run writes to a file, a pipe, a socket or a command,
-// which may fail, and may get a signal. The next goes on no later than at the first record that was not taken, and
-// repeats little. Without --follow, exit code 0 means that no record is missing.
+// A stream grows and is trimmed between the runs of a worker. Each run writes to a file or a command, which may fail
+// or read a part of its batch, and may get a signal. The next goes on no later than at the first record that was not
+// taken, and repeats little. Without --follow, exit code 0 means that no record is missing. A pipe is refused.
 func TestSeedsOfAWorkersOutput(t *testing.T) {
 	if unix.Access("/dev/shm", unix.W_OK) == nil { // A case syncs dozens of times.
 		t.Setenv("TMPDIR", "/dev/shm")
 	}
+	coverage := steptest.Cover(t, hiddenFailure, partialRead)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		folder, err := os.MkdirTemp("", "worker")
-		s := &outputSeed{Case: c, output: filepath.Join(folder, "output")}
+		s := &outputSeed{Case: c, coverage: coverage, output: filepath.Join(folder, "output")}
 		s.must(err)
 		defer func() { s.must(os.RemoveAll(folder)) }()
 		s.server = &tailServer{T: t, positions: filepath.Join(folder, "positions"), streams: map[string]recordRange{}, generation: 1, outage: noOutage}
@@ -40,8 +39,14 @@ func TestSeedsOfAWorkersOutput(t *testing.T) {
 	}))
 }
 
+const (
+	hiddenFailure = "a program fails that is not the command's last"
+	partialRead   = "a command reads a part of its batch"
+)
+
 type outputSeed struct {
 	*steptest.Case
+	coverage    *steptest.Coverage
 	server      *tailServer
 	output      string
 	least, most uint64 // where the next run may begin
@@ -56,7 +61,6 @@ type outputRun struct {
 	code    int
 	lines   string // that its consumer has got
 	refused int    // so many last lines must come again
-	repeats int    // so many may, unless the run succeeds
 	mayFail bool
 }
 
@@ -69,7 +73,8 @@ func (s *outputSeed) must(err error) {
 
 func (s *outputSeed) run() {
 	stream := s.server.streams["m/a"]
-	hasGap := stream.tail > 0 && s.Below("a gap", 6) == 3
+	_, noPositions := os.Stat(s.server.positions) // A gap that is older than their file is no loss.
+	hasGap := noPositions == nil && s.Below("a gap", 6) == 3
 	if hasGap {
 		stream = recordRange{stream.tail + 1, stream.tail + 1}
 		s.least, s.most = stream.first, stream.first
@@ -84,7 +89,7 @@ func (s *outputSeed) run() {
 	time.AfterFunc(signalAfter, stop)
 	defer stop()
 	r := &outputRun{ctx: ctx, signalAfter: signalAfter, flags: []string{fmt.Sprint("--follow=", follows), fmt.Sprint("--json=", s.Below("JSON", 2) == 1)}}
-	to := steptest.Pick(s.Case, "to", "pipe", "command", "socket", "file", "full disk")
+	to := steptest.Pick(s.Case, "to", "command", "file", "command", "pipe", "socket", "full disk")
 	s.Trace(to)
 	switch to {
 	case "command":
@@ -100,12 +105,9 @@ func (s *outputSeed) run() {
 			s.Fatalf("a run must lose no record, and repeat few: it begins at %d, want %d to %d", first, s.least, s.most)
 		}
 		s.most = end - uint64(r.refused)
-		s.least = max(first+uint64(r.repeats), s.most) - uint64(r.repeats)
-	}
-	isComplete := s.most == stream.tail
-	if r.code == 0 && !follows {
 		s.least = s.most
 	}
+	isComplete := s.most == stream.tail
 	gapMayShow := stream.first > 0 && first <= stream.first && !follows // A run that saves nothing reports it again.
 	switch {
 	case r.code == 0 && !follows && (!isComplete || hasGap), r.code == 0 && to == "full disk":
@@ -164,11 +166,18 @@ func (s *outputSeed) toFile(r *outputRun, isFull bool) {
 
 // toCommand fails in its first batch, or in none. A signal just after the command's end may have been sent to both.
 func (s *outputSeed) toCommand(r *outputRun) {
-	ending := steptest.Pick(s.Case, "it ends by", "exit 0", "exit 3", "exit 0", "kill -9 $$")
+	ending := steptest.Pick(s.Case, "it ends by", "exit 0", "false | cat", "exit 3", "exit 0", "false; exit 0", "kill -9 $$")
+	isHidden := strings.HasPrefix(ending, "false")
 	r.mayFail = ending != "exit 0" || r.signalAfter < time.Second
 	s.must(os.WriteFile(s.output, nil, 0o600))
 	limit := steptest.Pick(s.Case, "--limit", 0, 29, 12, 30)
-	script := fmt.Sprintf("{ cat; echo; } >>'%s'; %s", s.output, ending)
+	reads := "cat"
+	hasTwoRecords := s.server.streams["m/a"].tail-s.most > 1
+	isPartial := hasTwoRecords && s.Below("it reads one line", 4) == 1
+	if isPartial {
+		reads, r.mayFail = `read -r line; printf '%s\n' "$line"`, true
+	}
+	script := fmt.Sprintf("{ %s; echo; } >>'%s'; %s", reads, s.output, ending)
 	run := func(before string) {
 		s.await(r, s.server.start(r.ctx, nil, append(r.flags, "--exec", before+script, "--limit", strconv.Itoa(limit))...))
 		for batch := range strings.SplitSeq(s.written(), "\n\n") {
@@ -186,6 +195,8 @@ func (s *outputSeed) toCommand(r *outputRun) {
 	if r.mayFail {
 		r.refused = strings.Count(r.lines, "\n")
 	}
+	s.coverage.Event(s.Case, hiddenFailure, isHidden && r.lines != "")
+	s.coverage.Event(s.Case, partialRead, isPartial && ending == "exit 0" && r.lines != "")
 }
 
 // childOutlives gives run a script that starts a child, which ignores SIGTERM. Afterwards it asks the child to
@@ -196,7 +207,7 @@ func (s *outputSeed) childOutlives(run func(script string)) bool {
 	answer, reply, err := openPipe("pipe")
 	s.must(err)
 	defer func() { _, _, _, _ = question.Close(), ask.Close(), answer.Close(), reply.Close() }() // Two are usually closed.
-	run(fmt.Sprintf("exec 3</proc/%[1]d/fd/%[2]d 4>/proc/%[1]d/fd/%[3]d; trap '' TERM; (read -r line <&3; echo >&4) >/dev/null 2>&1 & ",
+	run(fmt.Sprintf("exec 3</proc/%[1]d/fd/%[2]d 4>/proc/%[1]d/fd/%[3]d; trap '' TERM; (read -r line <&3 || true; echo >&4) >/dev/null 2>&1 & ",
 		os.Getpid(), question.Fd(), reply.Fd()))
 	s.must(errors.Join(ask.Close(), reply.Close()))
 	said, err := io.ReadAll(answer)
@@ -204,36 +215,15 @@ func (s *outputSeed) childOutlives(run func(script string)) bool {
 	return len(said) > 0
 }
 
-// toPipe has a reader that reads nothing ahead, and may leave or stall. All records fit into the pipe, since a
-// blocked write would stop the clock.
+// toPipe requires a refusal.
 func (s *outputSeed) toPipe(r *outputRun, kind string) {
 	reader, writer, err := openPipe(kind)
 	s.must(err)
-	pace, lines := steptest.Pick(s.Case, "pace", 101*time.Millisecond, 7*time.Millisecond), steptest.Pick(s.Case, "it takes", 1000, 25, 2, 0)
-	p, began := s.server.start(r.ctx, writer, r.flags...), time.Now()
-	for time.Sleep(pace); lines > 0 && len(p.code) == 0 && time.Since(began) < 120*pace+time.Second; time.Sleep(pace) {
-		synctest.Wait()
-		if hasUnread(reader, fs.ModeNamedPipe) {
-			r.lines, lines = r.lines+s.readLine(reader), lines-1
-		}
+	s.await(r, s.server.start(r.ctx, writer, r.flags...))
+	text, err := drain(reader, writer)
+	s.must(errors.Join(err, reader.Close()))
+	if r.code != 2 || text != "" {
+		s.Fatalf("a worker must refuse a %s, whose reader may lose records: it exits with %d after %q", kind, r.code, text)
 	}
-	r.repeats, r.mayFail = int(time.Second/pace), lines == 0 || r.signalAfter < 10*time.Second
-	if lines == 0 && s.Below("it leaves", 2) == 0 {
-		s.must(reader.Close())
-	}
-	s.await(r, p)
-	_, _ = reader.Close(), writer.Close() // The reader may have left.
-}
-
-// readLine takes no byte of the next one.
-func (s *outputSeed) readLine(from *os.File) (line string) {
-	for piece := make([]byte, s.server.width); !strings.HasSuffix(line, "\n"); piece = piece[:1] {
-		if !hasUnread(from, fs.ModeNamedPipe) {
-			s.Fatalf("a pipe must get whole records: it ends with %q", line)
-		}
-		n, err := from.Read(piece)
-		s.must(err)
-		line += string(piece[:n])
-	}
-	return line
+	r.mayFail = true
 }

@@ -109,17 +109,10 @@ func (w *recordWriter) writePieces() error {
 	return nil
 }
 
-// sync returns once a file has the written records on its disk, or the reader of a pipe has taken them.
+// sync returns once a file has the written records on its disk.
 func (w *recordWriter) sync() error {
-	if w.mode.IsRegular() {
-		return w.file.Sync()
+	if !w.mode.IsRegular() {
+		return nil
 	}
-	for pause := time.Millisecond; w.isPipe() && hasUnread(w.file, w.mode); pause = min(2*pause, 20*time.Millisecond) {
-		select {
-		case <-time.After(pause):
-		case <-w.graceOver:
-			return errOutputUnread
-		}
-	}
-	return nil
+	return w.file.Sync()
 }

@@ -5,13 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/cli"
 	"nova/cmd/internal/cmdio"
+	"nova/cmd/internal/target"
 	"nova/prod/client"
 )
 
@@ -25,38 +26,36 @@ type workerFlags struct {
 // addWorker gives the command read its form without a name.
 func (s *streamCommand) addWorker(read *cobra.Command, w *workerFlags) {
 	f := read.Flags()
-	f.StringVar(&w.prefix, "prefix", "", "instead of NAME: read the new records of all streams whose names begin with this ('': all)")
+	f.StringVar(&w.prefix, "prefix", "", "instead of NAME: read all streams whose names begin with this ('': all)")
 	f.StringVar(&w.positions, "positions", "", "with --prefix: `file` that keeps how far each stream has been read")
 	f.StringVar(&w.exec, "exec", "", "with --prefix: shell `command` that gets each batch of records on standard input, and accepts it by exiting with 0")
 	cmdio.OnlyOnCommandLine(f, "exec")
 	cmdio.OnlyOnCommandLine(f, "prefix") // NOVA_PREFIX may be meant for another command.
 	read.Long = read.Short + `.
 
-To handle each new record of many streams at least once, give instead of NAME:
+To export all streams whose names begin with P, give --prefix P instead of NAME.
+The output has every record that was acknowledged before the command began,
+each with its stream's name, or the command exits with 1.
+
+To handle each new record of those streams at least once, give:
 
   --prefix P --positions FILE --exec CMD
 
-CMD runs once for each batch of records from the streams whose names begin
-with P. It gets them on standard input, each with its stream's name, some
-seconds after their append. If it exits with 0, FILE notes the batch as done.
-Otherwise nova exits with 1, and the next run repeats the batch.
+CMD runs once for each batch of records, which it gets on standard input. If it
+succeeds, FILE notes the batch as done. If one of its programs fails, or if it
+reads only a part of the batch, nova exits with 1, and the next run repeats the
+batch. The shell has the options -e and -o pipefail.
 
 A batch has up to 1000 records. --limit N lowers that, and does not limit the
 run. --limit 1 finds a record at which CMD always fails.
 
-A pipeline has only its last program's exit status. To notice every failure,
-also that of a grep without matches, or to limit the time of a batch, write:
-
-  --exec 'bash -o pipefail -c "a | b"'
-  --exec 'timeout --foreground -k 5 60 job'
-
-Within those double quotes, write \$ and \", or move the pipeline into a script.
+To limit the time of a batch, write --exec 'timeout --foreground -k 5 60 job'.
 
 With --json, CMD also gets trims and fences. Their only header has an empty
 name, so this skips them: jq -c 'select(.headers[0][0] != "")'
 
-Without --exec the records go to standard output. A file gets each at least
-once. Behind a pipe, a program that stops loses what it has read ahead.`
+Without --exec the records go to standard output, which with --positions must
+be a file or a terminal.`
 
 	isWorker := func() bool { return f.Changed("prefix") || f.Changed("positions") || f.Changed("exec") }
 	oneName, readOne := read.Args, read.RunE
@@ -85,24 +84,37 @@ func checkWorkerArgs(c *cobra.Command, given []string) error {
 	case c.Flags().Changed("exec") && strings.TrimSpace(c.Flag("exec").Value.String()) == "":
 		return errors.New("--exec is empty, and would discard every record: give a command")
 	case len(given) > 0:
-		return errors.New("give either a stream's name, or --prefix and --positions")
+		return errors.New("give either a stream's name, or --prefix")
 	case !c.Flags().Changed("prefix"):
 		return errors.New("--positions needs --prefix: give --prefix '' for all streams of the basin")
 	}
 	return nil
 }
 
-func (s *streamCommand) work(ctx context.Context, c *cmdio.Call, w *workerFlags) error {
-	if w.positions == "" {
-		return cli.Usage(c, errors.New("--prefix needs --positions FILE, which keeps how far each stream has been read"))
+// check runs after variables have set their flags.
+func (w *workerFlags) check(c *cmdio.Call) error {
+	_, hasVariable := os.LookupEnv(target.VariableOf("positions"))
+	switch isExport := w.positions == ""; {
+	case isExport && (c.Flags().Changed("positions") || hasVariable):
+		return fmt.Errorf("--positions or %s is empty: name a file, or leave it out to export all records", target.VariableOf("positions"))
+	case isExport && w.exec != "":
+		return errors.New("--exec needs --positions FILE, which keeps how far each stream has been read")
+	case isExport && *w.follow:
+		return errors.New("--follow with --prefix needs --positions FILE, which keeps how far each stream has been read")
+	case c.Flags().Changed("limit") && w.exec == "":
+		return errors.New("--limit is for a single stream, or for the batches of --exec")
 	}
 	for _, flag := range []string{"from", "last", "since", "until"} {
 		if c.Flags().Changed(flag) {
-			return cli.Usage(c, fmt.Errorf("--%s is for a single stream: with --prefix, the positions say which records are read", flag))
+			return fmt.Errorf("--%s is for a single stream: --prefix reads each stream from its start, or from its saved position", flag)
 		}
 	}
-	if c.Flags().Changed("limit") && w.exec == "" {
-		return cli.Usage(c, errors.New("--limit is for a single stream, or for the batches of --exec"))
+	return nil
+}
+
+func (s *streamCommand) work(ctx context.Context, c *cmdio.Call, w *workerFlags) error {
+	if err := w.check(c); err != nil {
+		return cli.Usage(c, err)
 	}
 	if err := s.chooseBasin(c); err != nil {
 		return err
@@ -138,6 +150,8 @@ func (s *streamCommand) work(ctx context.Context, c *cmdio.Call, w *workerFlags)
 		return withRemedy(c, outage)
 	case interrupted && *w.follow:
 		return nil // Whoever follows ends it so.
+	case interrupted && w.positions == "":
+		return errors.New("interrupted: the export is incomplete")
 	case interrupted:
 		return errors.New("interrupted: the next run goes on from the saved positions")
 	case err == nil:
@@ -153,11 +167,12 @@ func (w *workerFlags) deliver(ctx context.Context, c *cmdio.Call, cl *client.Cli
 		format = jsonLines
 	}
 	if w.exec != "" {
-		if hidesFailures(w.exec) {
-			cmdio.Warn(c, `--exec has a pipeline: if any program but its last fails, the batch still counts as done. To lose no record, write --exec 'bash -o pipefail -c "a | b"'`)
+		shell, err := chooseShell("/bin/sh", "bash", w.exec)
+		if err != nil {
+			return err
 		}
 		command := &workerCommand{
-			ctx: ctx, shell: "/bin/sh", script: w.exec, stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(),
+			ctx: ctx, shell: shell, script: w.exec, stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(),
 			format: format, getsCommands: *w.asJSON, limit: int(min(cmp.Or(*w.limit, maxBatchRecords), maxBatchRecords)),
 		}
 		stop, err := command.start()
@@ -168,14 +183,15 @@ func (w *workerFlags) deliver(ctx context.Context, c *cmdio.Call, cl *client.Cli
 		worker.Handle, worker.Flush, worker.Room = command.handle, command.flush, command.room
 		return cl.Work(ctx, worker)
 	}
-	ctx, stop := whileRead(ctx, c.OutOrStdout())
-	defer stop()
-	out, err := newWorkerOutput(newRecordWriter(ctx, c.OutOrStdout()), format, sync.OnceFunc(func() {
-		cmdio.Warn(c, "the output is a pipe: if its reader stops, the records that it has read ahead do not come again. To lose none, give --exec CMD")
-	}))
+	records := newRecordWriter(ctx, c.OutOrStdout())
+	if records.isPipe() && w.positions != "" {
+		return cli.Usage(c, errors.New("with --positions the output cannot be a pipe or a socket, because its reader may fail after it has "+
+			"taken records, which would never come again: move that program into --exec CMD, write to a file, or export without --positions"))
+	}
+	out, err := newWorkerOutput(records, format)
 	if err != nil {
 		return err
 	}
-	worker.Handle, worker.Flush, worker.Room = out.handle, out.flush, out.room
+	worker.Handle, worker.Flush = out.handle, out.flush
 	return cl.Work(ctx, worker)
 }

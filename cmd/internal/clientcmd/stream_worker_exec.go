@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -18,6 +17,8 @@ import (
 )
 
 const (
+	// maxBatchRecords is the most records that a command gets between two saves of the positions.
+	maxBatchRecords = 1000
 	// fullBatchBytes is the size from which a command's batch takes no further read.
 	fullBatchBytes = 1 << 20
 	// signalSkew is how much later than the program at its other end nova may notice a signal that was sent to both.
@@ -28,29 +29,11 @@ const (
 // in between, the script kills the group, which would otherwise run beside the commands of the next worker.
 const watchdogScript = `while read -r line; do group=$line; done; [ -z "$group" ] || kill -s KILL -- "-$group"`
 
-// notAPipe matches the parts of a shell command in which a | joins no programs.
-var notAPipe = regexp.MustCompile(`(?s)` + strings.Join([]string{
-	`\\.`, `'[^']*'`, `"(\\.|[^"\\])*"`, // quoting
-	`(^|[\s;])#[^\n]*`, // a comment
-	`\|\|`, `>\|`,      // other operators
-	`\$\(\([^)]*\)\)`,           // arithmetic
-	`(\sin\s|;;)\s*[^\s;()]+\)`, // a pattern of case
-}, "|"))
-
-// setsPipefail matches the command by which a shell turns pipefail on for itself, and not for an inner shell.
-var setsPipefail = regexp.MustCompile(`\bset\s[^;|&\n]*-\w*o\s+pipefail`)
-
-// hidesFailures reports whether a shell command seems to have a pipeline without pipefail. It does not look into
-// quotes or scripts.
-func hidesFailures(script string) bool {
-	script = notAPipe.ReplaceAllString(script, "")
-	return strings.Contains(script, "|") && !setsPipefail.MatchString(script)
-}
-
 // workerCommand passes a worker's records to the command of --exec, which it runs once for each batch.
 type workerCommand struct {
 	ctx            context.Context
-	shell, script  string
+	shell          shell
+	script         string
 	stdout, stderr io.Writer
 	format         workerFormat
 	getsCommands   bool // format has trims and fences
@@ -69,23 +52,16 @@ func (w *workerCommand) start() (stop func(), err error) {
 		return nil, err
 	}
 	_ = input.Close() // It is empty.
-	watchdog := w.command(watchdogScript)
+	watchdog := shell{path: w.shell.path}.command(watchdogScript)
 	groups, err := watchdog.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
 	if err := watchdog.Start(); err != nil {
-		return nil, fmt.Errorf("--exec needs a shell, which Nova's image lacks: copy nova into the image of your program: %w", err)
+		return nil, fmt.Errorf("start the shell of --exec: %w", err)
 	}
 	w.watchdog = groups
 	return func() { _, _ = groups.Close(), watchdog.Wait() }, nil // It has nothing left to do.
-}
-
-// command leads a process group of its own, which the signals of a terminal do not reach.
-func (w *workerCommand) command(script string) *exec.Cmd {
-	c := exec.Command(w.shell, "-c", script)
-	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	return c
 }
 
 func (w *workerCommand) room() int {
@@ -122,15 +98,25 @@ func (w *workerCommand) flush() error {
 	}
 	defer func() { _ = input.Close() }() // Nothing needs it any more.
 	if err := w.run(input); err != nil {
-		return fmt.Errorf("the command of --exec has failed, and the next run repeats its %s: %w\n%s", human.Count(w.records, "record"), err, &w.summary)
+		return fmt.Errorf("the command of --exec has failed, and the next run repeats its %s: %w\n%s%s",
+			human.Count(w.records, "record"), err, &w.summary, w.adviceOn(err))
 	}
 	w.batch, w.records, w.summary = w.batch[:0], 0, batchSummary{}
 	return nil
 }
 
+// adviceOn returns a further line if a command may have failed only because a grep has found nothing.
+func (w *workerCommand) adviceOn(err error) string {
+	exit, hasExited := errors.AsType[*exec.ExitError](err)
+	if !hasExited || exit.ExitCode() != 1 || !strings.Contains(w.script, "grep") {
+		return ""
+	}
+	return "\nA grep without matches fails too. To allow that, write { grep PATTERN || [ $? = 1 ]; }"
+}
+
 // run fails after a signal whatever the exit status is, because many programs then exit with 0 halfway.
 func (w *workerCommand) run(input *os.File) (err error) {
-	c := w.command(w.script)
+	c := w.shell.command(w.script)
 	c.Stdin, c.Stdout, c.Stderr = input, w.stdout, w.stderr
 	if err := c.Start(); err != nil {
 		return err
@@ -146,10 +132,23 @@ func (w *workerCommand) run(input *os.File) (err error) {
 	if wait.Sleep(w.ctx, signalSkew) != nil {
 		err = w.ctx.Err()
 	}
+	if err == nil {
+		err = w.checkRead(input)
+	}
 	if err != nil {
 		endGroup(c.Process.Pid)
 	}
 	return err
+}
+
+// checkRead fails if the command has stopped within its batch, as the offset of their shared file shows. An offset of
+// zero is no fault: the command may have opened /dev/stdin again, or may only want to be woken.
+func (w *workerCommand) checkRead(input *os.File) error {
+	offset, err := input.Seek(0, io.SeekCurrent)
+	if err != nil || offset == 0 || offset >= int64(len(w.batch)) {
+		return err
+	}
+	return fmt.Errorf("it has read only %d of the batch's %d bytes, and must read its input to the end", offset, len(w.batch))
 }
 
 // endGroup asks the processes of a group to end, and kills those that are left after stopGrace.

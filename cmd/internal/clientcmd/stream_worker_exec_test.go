@@ -2,7 +2,11 @@ package clientcmd
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"nova/prod/s2"
@@ -29,7 +33,7 @@ func TestALimitOnlyLowersTheSizeOfABatch(t *testing.T) {
 
 func TestAFailureNamesItsRecords(t *testing.T) {
 	withTailServer(t, 5, func(s *tailServer) {
-		s.wantRun(1, "", "The batch has record 3 of \"m/a\"\n", "--exec", "grep -qv 3", "--limit", "1")
+		s.wantRun(1, "", "The batch has record 3 of \"m/a\"\n", "--exec", "grep -v 3 >/dev/null", "--limit", "1")
 	})
 	fence := s2.Record{Headers: []s2.Header{{Value: []byte("fence")}}}
 	records := []s2.SequencedRecord{{Position: s2.Position{SeqNum: 7}}, {Position: s2.Position{SeqNum: 8}, Record: fence}}
@@ -46,28 +50,75 @@ func TestAFailureNamesItsRecords(t *testing.T) {
 	}
 }
 
-func TestAPipelineGetsOneWarning(t *testing.T) {
-	withTailServer(t, 1500, func(s *tailServer) {
-		p := s.start(s.Context(), nil, "--exec", `awk '$2 == 99 { exit 1 } 1' | cat`)
-		if p.wantExit(0); strings.Count(p.errs.String(), "bash -o pipefail -c") != 1 {
-			s.Errorf("the worker says: %s", &p.errs)
-		}
-	})
-	for want, scripts := range map[bool][]string{
-		true: {
-			`a|b`, `a |& b`, "a |\n b", `a || b | c`, `a "it's" | b "it's"`, `a '\' | b ''`, `a \\| b`, `a \" | b \"`, `x=$(a | b)`,
-			"a # it's\nb | c ''", `a $# | b`, `(a|b)`, `bash -o pipefail -c a | b`, `case x in x) a|b;; esac`,
-			`bash -o pipefail job.sh | b`, `bash -o pipefail -ec "a" | b`, `set +o pipefail; a | b`, `a | b # set -o pipefail`,
-		},
-		false: {
-			`a`, `a || b`, `a '|'`, `a "|"`, `a \| b`, `a "\"|"`, "a '\n|'", `a 'x'\''|'`, `a >| f`, `a # | b`, `a $((1 | 2))`,
-			`case x in a|b) c;; d|e) f;; esac`, `bash -o pipefail -c "a | b"`, `set -euo pipefail; a | b`,
-		},
+func TestAProgramThatFailsAnywhereInTheCommandFailsTheBatch(t *testing.T) {
+	for _, script := range []string{
+		"no-such-filter | cat",
+		`awk '$2 == 99 { exit 1 }' | cat`,
+		"cat >/dev/full; echo stored",
+		"cat >/no/such/folder/file\necho stored",
+		"(cat | false; true) | cat",
+		"result=$(false; cat)",
 	} {
-		for _, script := range scripts {
-			if hidesFailures(script) != want {
-				t.Errorf("a warning for %q: want %t", script, want)
-			}
+		withTailServer(t, 1500, func(s *tailServer) {
+			s.wantRun(1, "", "repeats its 1000 records: exit status", "--exec", script)
+			s.wantRun(0, "1000 500", "", "--exec", "cat | wc -l")
+		})
+	}
+}
+
+func TestACommandThatReadsPartOfItsBatchFailsIt(t *testing.T) {
+	for _, script := range []string{`read -r l; echo "$l"`, "head -1"} {
+		withTailServer(t, 1500, func(s *tailServer) {
+			s.wantRun(1, "m/a 0", "has read only 6 of the batch's 7890 bytes", "--exec", script)
+			s.wantRun(0, "1000 500", "", "--exec", "wc -l")
+		})
+	}
+	withTailServer(t, 2, func(s *tailServer) {
+		s.wantRun(0, "m/a 0 m/a 1", "", "--exec", `read -r l; echo "$l"`, "--limit", "1")
+	})
+}
+
+func TestACommandMayLeaveItsInputUntouched(t *testing.T) {
+	for script, want := range map[string]string{"echo woken": "woken woken", "cat /dev/stdin | wc -l": "1000 500"} {
+		withTailServer(t, 1500, func(s *tailServer) {
+			s.wantRun(0, want, "", "--exec", script)
+			s.wantRun(0, "", "", "--exec", script)
+		})
+	}
+}
+
+func TestAGrepWithoutMatchesIsToldHowToPass(t *testing.T) {
+	const recipe = "{ grep PATTERN || [ $? = 1 ]; }"
+	withTailServer(t, 3, func(s *tailServer) {
+		s.wantRun(1, "", recipe, "--exec", "grep PATTERN | cat")
+		s.wantRun(0, "", "", "--exec", recipe+" | cat")
+	})
+}
+
+// Whichever shell has pipefail, a command's output stays what it is in /bin/sh.
+func TestEchoIsThatOfSh(t *testing.T) {
+	const script = `echo 'a\tb'; echo -n c`
+	want, err := exec.Command("/bin/sh", "-c", script).Output()
+	must(t, err)
+	withTailServer(t, 1, func(s *tailServer) {
+		s.wantRun(0, strings.Join(strings.Fields(string(want)), " "), "", "--exec", script)
+	})
+}
+
+func TestAShellWithoutPipefailGetsNoPipeline(t *testing.T) {
+	sh, missing := filepath.Join(t.TempDir(), "sh"), filepath.Join(t.TempDir(), "bash")
+	syscall.ForkLock.RLock() // A child of another test must not inherit the open file, which would then be busy.
+	err := os.WriteFile(sh, []byte("#!/bin/sh\n[ \"$3\" != pipefail ] || exit 2\nexec /bin/sh \"$@\"\n"), 0o700)
+	syscall.ForkLock.RUnlock()
+	must(t, err)
+	if _, err := chooseShell(sh, missing, "a || b | c"); !strings.Contains(fmt.Sprint(err), "install bash") {
+		t.Errorf("a pipeline gets: %v", err)
+	}
+	for script, succeeds := range map[string]bool{"false || true": true, "false; true": false} {
+		plain, err := chooseShell(sh, missing, script)
+		must(t, err)
+		if err := plain.command(script).Run(); (err == nil) != succeeds {
+			t.Errorf("%q ends with %v", script, err)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package clientcmd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
@@ -40,63 +39,46 @@ func newPipe(t *testing.T, kind string) (reader, writer *os.File) {
 	return reader, writer
 }
 
-// stopSlowPipe pipes a worker into a reader that takes so many bytes at a time, and handles ten lines a second. It
-// stops both after six seconds, and returns the numbers of the first handled record and of the first unhandled one.
-func (s *tailServer) stopSlowPipe(kind string, readAhead int) (first, end int) {
-	reader, writer := newPipe(s.T, kind)
-	ctx, stop := context.WithTimeout(s.Context(), 6*time.Second)
-	defer stop()
-	p := s.start(ctx, writer, "--follow")
-	var handled []int
-	for held, buffer := "", make([]byte, readAhead); ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-		for !strings.Contains(held, "\n") && hasUnread(reader, fs.ModeNamedPipe) { // A blocked read would stop the clock.
-			n, err := reader.Read(buffer)
-			must(s.T, err)
-			held += string(buffer[:n])
-		}
-		var n int
-		if _, err := fmt.Sscanf(held, "m/a\t%d\n", &n); err == nil {
-			_, held, _ = strings.Cut(held, "\n")
-			handled = append(handled, n)
-		}
-	}
-	must(s.T, reader.Close())
-	<-p.code
-	if strings.Count(p.errs.String(), "give --exec") != 1 || len(handled) < 50 {
-		s.Fatalf("a %s has passed %d records, and the worker says: %s", kind, len(handled), &p.errs)
-	}
-	return handled[0], handled[len(handled)-1] + 1
+// drain closes the writer, and returns what the reader gets.
+func drain(reader, writer *os.File) (string, error) {
+	closed := writer.Close()
+	text, err := io.ReadAll(reader)
+	return string(text), errors.Join(closed, err)
 }
 
-func TestAStoppedPipeGoesOnNearItsReader(t *testing.T) {
-	const aSecond = 10 // records
+// The reader of a pipe may fail after it has taken records, as gzip >/dev/full does.
+func TestPositionsAreRefusedBeforeAPipe(t *testing.T) {
 	for _, kind := range []string{"pipe", "socket"} {
-		for readAhead, mayLose := range map[int]int{1: 0, 8 << 10: aSecond} { // A shell's read, and Python.
-			withTailServer(t, 600, func(s *tailServer) {
-				next := 0
-				for range 3 {
-					first, end := s.stopSlowPipe(kind, readAhead)
-					if first < next-aSecond || first > next+mayLose {
-						s.Errorf("a reader of %d bytes from a %s has stopped before %d, and goes on at %d", readAhead, kind, next, first)
-					}
-					next = end
-				}
-			})
-		}
+		withTailServer(t, 1500, func(s *tailServer) {
+			reader, writer := newPipe(s.T, kind)
+			ctx, stop := context.WithTimeout(s.Context(), time.Second)
+			defer stop()
+			p := s.start(ctx, writer)
+			p.wantExit(2)
+			if text, err := drain(reader, writer); text != "" || err != nil || !strings.Contains(p.errs.String(), "--exec") {
+				s.Errorf("a %s has got %q (%v), and the worker says: %s", kind, text, err, &p.errs)
+			}
+			if _, err := os.Stat(s.positions); !errors.Is(err, fs.ErrNotExist) {
+				s.Errorf("a refused worker has made its file: %v", err)
+			}
+			s.wantRun(0, "1000 500", "", "--exec", "wc -l")
+		})
 	}
 }
 
-func TestRecordsThatNobodyHasTakenComeAgain(t *testing.T) {
+func TestAnExportMayGoIntoAPipe(t *testing.T) {
 	for _, kind := range []string{"pipe", "socket"} {
 		withTailServer(t, 2, func(s *tailServer) {
+			s.positions = ""
 			reader, writer := newPipe(s.T, kind)
 			p := s.start(s.Context(), writer)
-			if time.Sleep(time.Minute); len(p.code) > 0 {
-				s.Fatalf("the worker has not waited for the reader of a %s", kind)
+			p.wantExit(0)
+			if text, err := drain(reader, writer); text != "m/a\t0\nm/a\t1\n" || err != nil || p.errs.String() != "" {
+				s.Errorf("a %s has got %q (%v), and the export says: %s", kind, text, err, &p.errs)
 			}
+			reader, writer = newPipe(s.T, kind)
 			must(s.T, reader.Close())
-			p.wantExit(1)
-			s.wantRun(0, "m/a 0 m/a 1", "")
+			s.start(s.Context(), writer).wantExit(1)
 		})
 	}
 }

@@ -27,7 +27,7 @@ import (
 // timestamp and its body.
 type tailServer struct {
 	*testing.T
-	positions string
+	positions string // "": the command is an export
 
 	sync.Mutex
 	streams    map[string]recordRange
@@ -98,7 +98,10 @@ func (s *tailServer) start(ctx context.Context, out io.Writer, flags ...string) 
 		out = &p.out
 	}
 	c := newStream(&streamCommand{Remote: Remote{over: s}})
-	c.SetArgs(append([]string{"read", "--prefix", "m/", "--positions", s.positions}, flags...))
+	if s.positions != "" {
+		flags = append([]string{"--positions", s.positions}, flags...)
+	}
+	c.SetArgs(append([]string{"read", "--prefix", "m/"}, flags...))
 	c.SetOut(out)
 	c.SetErr(&p.errs)
 	go func() { p.code <- cli.Execute(ctx, c, 1) }()
@@ -130,8 +133,8 @@ func TestOnlyExitStatusZeroAcceptsABatch(t *testing.T) {
 	withTailServer(t, 2500, func(s *tailServer) {
 		s.wantRun(1, "1000", "repeats its 1000 records: exit status 3", "--exec", "wc -l; exit 3", "--follow")
 		s.wantRun(1, "", "exit status 127", "--exec", "/no/such/handler")
-		s.wantRun(1, "0 1000", "signal: killed", "--exec", `read -r _ n; echo $n; [ $n = 0 ] || kill -9 $$`)
-		s.wantRun(0, "m/a 1000 m/a 2000", "", "--exec", "head -1")
+		s.wantRun(1, "0 1000", "signal: killed", "--exec", `read -r _ n; cat >/dev/null; echo $n; [ $n = 0 ] || kill -9 $$`)
+		s.wantRun(0, "m/a 1000 m/a 2000", "", "--exec", "sed -n 1p")
 		s.wantRun(0, "", "", "--exec", "echo without records")
 		s.set(2501, noOutage)
 		s.wantRun(0, "m/a 2500", "")
@@ -160,7 +163,7 @@ func TestACommandThatSucceedsAfterASignalAcceptsNothing(t *testing.T) {
 	defer interrupt()
 	reader, writer, err := os.Pipe()
 	must(t, err)
-	w := &workerCommand{ctx: ctx, shell: "/bin/sh", script: `trap 'exit 0' TERM; echo; while :; do sleep 1; done`, stdout: writer, format: textLines}
+	w := &workerCommand{ctx: ctx, shell: shell{path: "/bin/sh"}, script: `trap 'exit 0' TERM; echo; while :; do sleep 1; done`, stdout: writer, format: textLines}
 	stop, err := w.start()
 	must(t, err)
 	defer stop()
@@ -185,7 +188,7 @@ var oneRecord = []s2.SequencedRecord{{Record: s2.Record{Body: []byte("x")}}}
 
 func TestExecIsRefusedWithoutAShellOrATemporaryFolder(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
-	if _, err := (&workerCommand{shell: missing}).start(); !strings.Contains(fmt.Sprint(err), "needs a shell") {
+	if _, err := chooseShell(missing, missing, "cat"); !strings.Contains(fmt.Sprint(err), "needs a shell") {
 		t.Errorf("without a shell: %v", err)
 	}
 	t.Setenv("TMPDIR", missing)
@@ -278,5 +281,42 @@ func TestEachOutageOfARunGetsTheWholePatience(t *testing.T) {
 		p := s.start(s.Context(), nil, "--patience", "1m")
 		time.Sleep(time.Hour)
 		p.wantExit(0)
+	})
+}
+
+func TestAnExportNeedsNoPositions(t *testing.T) {
+	withTailServer(t, 2, func(s *tailServer) {
+		s.positions = ""
+		for range 2 {
+			s.wantRun(0, "m/a 0 m/a 1", "")
+		}
+		s.streams["m/a"] = recordRange{1, 2}
+		s.wantRun(0, "m/a 1", "records 0 to 0 were trimmed")
+		s.wantRun(2, "", "--exec needs --positions", "--exec", "cat")
+		s.wantRun(2, "", "needs --positions", "--follow")
+		s.wantRun(2, "", "is empty", "--positions", "")
+		for _, outage := range []func(*http.Request) error{refuse, ofReads(refuse)} {
+			s.set(2, outage)
+			p := s.start(s.Context(), nil)
+			time.Sleep(time.Hour)
+			p.wantExit(1)
+		}
+	})
+}
+
+func TestNoVariableMakesAnExport(t *testing.T) {
+	t.Setenv("NOVA_PREFIX", "m/")
+	t.Setenv("NOVA_POSITIONS", "")
+	withTailServer(t, 2, func(s *tailServer) {
+		var out strings.Builder
+		c := newStream(&streamCommand{Remote: Remote{over: s}})
+		c.SetArgs([]string{"read"})
+		c.SetOut(&out)
+		c.SetErr(io.Discard)
+		if code := cli.Execute(s.Context(), c, 1); code != 2 || strings.Contains(out.String(), "m/a") {
+			s.Errorf("a read without a name exits with %d after %q", code, &out)
+		}
+		s.positions = ""
+		s.wantRun(2, "", "NOVA_POSITIONS is empty")
 	})
 }

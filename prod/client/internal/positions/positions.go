@@ -52,6 +52,7 @@ const version = 1
 type File struct {
 	Cluster string // the id of the positions' cluster; "" in a new file. Set it before the first Save.
 
+	inMemory     bool // there is no file
 	disk         Disk
 	path         string
 	lock         DiskFile
@@ -60,6 +61,11 @@ type File struct {
 	changed      map[string]bool // the ids that the next save writes
 	appended     int             // lines after the snapshot
 	whole        bool            // the file ends with a whole line, so a save may append
+}
+
+// InMemory returns positions that last for one run.
+func InMemory() *File {
+	return &File{inMemory: true, all: map[string]Position{}, changed: map[string]bool{}}
 }
 
 // Open locks and reads a file. One that is missing or empty has no positions. Open then writes a snapshot, so
@@ -175,6 +181,10 @@ func (f *File) Changed() bool { return len(f.changed) > 0 || f.Cluster != f.save
 
 // Save makes the positions durable.
 func (f *File) Save() error {
+	if f.inMemory {
+		f.changed, f.savedCluster = map[string]bool{}, f.Cluster
+		return nil
+	}
 	if !f.whole || f.Cluster != f.savedCluster || f.appended+len(f.changed) > max(len(f.all), sizes.Limit(1000, 4)) {
 		return f.writeSnapshot()
 	}
@@ -219,6 +229,9 @@ func (f *File) writeSnapshot() error {
 // Close releases the lock, and drops what is not saved. If all is saved it leaves only a snapshot, in which
 // Open notices even a missing end.
 func (f *File) Close() (err error) {
+	if f.inMemory {
+		return nil
+	}
 	if f.appended > 0 && !f.Changed() {
 		err = f.writeSnapshot()
 	}
