@@ -49,6 +49,8 @@
 //   - lease/ is written to the first standard bucket for each chain of a star that is not replaceable, and
 //     again when its process ends. Each new chain deletes all but the newest eight of the star's name.
 //   - pause/ has a copy of each pause. The auditors write and delete them there as pauses begin and end.
+//   - accept-loss is written by a nova serve that starts with that flag. One with --data looks for it at
+//     each start, and deletes it if it lacks the flag.
 //
 // # Requests
 //

@@ -9,6 +9,10 @@ const (
 	PausesPrefix     = OwnPrefix + "pause/"
 )
 
+// AcceptsLossKey is an empty object, which says that a server has served with --accept-loss among its flags. Older
+// releases ignore it.
+const AcceptsLossKey = OwnPrefix + "accept-loss"
+
 // ReadLeasesOf begins the keys of a star's read leases, which sort by generation and epoch.
 func ReadLeasesOf(star string) string { return ReadLeasesPrefix + escape(star) + "/" }
 

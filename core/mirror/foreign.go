@@ -40,7 +40,7 @@ func IsForeign(key string) bool {
 	case in == StatesPrefix:
 		number, _ := strconv.ParseUint(name, 16, 64) // No state has the number 0.
 		return key != StateKey(number)
-	case in == RunsPrefix, in == DonePrefix, in == FailedPrefix, in == SuspectPrefix, in == MovesPrefix, in == keys.AnswersPrefix:
+	case in == RunsPrefix, in == DonePrefix, in == FailedPrefix, in == SuspectPrefix, in == ChoicesPrefix, in == MovesPrefix, in == keys.AnswersPrefix:
 		// These names end in random ids.
 		return name == "" || strings.Trim(strings.ToLower(name), "0123456789abcdefghijklmnopqrstuvwxyz-") != ""
 	case hasAnyPrefix(key, Prefix, MovesPrefix, keys.AnswersPrefix):

@@ -15,7 +15,7 @@ type Site string
 // SeveralSites is the site of a cluster with more than one bucket.
 const SeveralSites Site = "*"
 
-const siteSeparator = "@"
+const siteSeparator, sitesJoiner = "@", "+"
 
 // SiteOf takes a place such as s3://BUCKET/PREFIX. It leaves out what can differ between two addresses of one
 // store: the scheme, and the path of a directory.
@@ -27,6 +27,27 @@ func SiteOf(place string) Site {
 
 // NoncePrefix begins the nonces of the terms that are taken in a site.
 func (s Site) NoncePrefix() string { return string(s) + siteSeparator }
+
+// NoncePrefixOfSeveral is NoncePrefix for a process of a cluster with more than one bucket. The sites of its buckets
+// follow SeveralSites, where releases up to 0.13 ignore them.
+func NoncePrefixOfSeveral(sites []Site) string {
+	var names []string
+	for _, s := range sites {
+		names = append(names, string(s))
+	}
+	return SeveralSites.NoncePrefix() + strings.Join(names, sitesJoiner) + siteSeparator
+}
+
+// sitesIn returns the sites of all buckets in which a term was taken, or none if its nonce does not name them.
+func sitesIn(nonce string) (sites []Site) {
+	names := SiteIn(strings.TrimPrefix(nonce, SeveralSites.NoncePrefix()))
+	for name := range strings.SplitSeq(string(names), sitesJoiner) {
+		if name != "" {
+			sites = append(sites, Site(name))
+		}
+	}
+	return sites
+}
 
 // SiteIn returns the site that the nonce of a term names.
 func SiteIn(nonce string) Site {

@@ -13,6 +13,7 @@
 //     has it descends from what the run has listed. It is also the first object that the run adds to the target.
 //   - done/ID, in the source, says for a status where a run has left a whole copy.
 //   - taken, in the target, says that it is a server's store now, and no copy any more.
+//   - choice/…, in a copy or a replica, is empty, and says that its restore has begun: see Provenance. There is one.
 //
 // A source keeps two objects for each target that it was ever copied to, and up to two more while a run is unfinished.
 //
@@ -36,13 +37,14 @@ import (
 
 // The keys and prefixes of this package's objects.
 const (
-	Prefix       = keys.OwnPrefix + "copy/"
-	StatesPrefix = Prefix + "state/"
-	RunsPrefix   = Prefix + "run/"
-	DonePrefix   = Prefix + "done/"
-	TargetKey    = Prefix + "target"
-	TakenKey     = Prefix + "taken"
-	MovesPrefix  = keys.OwnPrefix + "moved/" // of a bucket that a server has moved to
+	Prefix        = keys.OwnPrefix + "copy/"
+	StatesPrefix  = Prefix + "state/"
+	RunsPrefix    = Prefix + "run/"
+	DonePrefix    = Prefix + "done/"
+	ChoicesPrefix = Prefix + "choice/"
+	TargetKey     = Prefix + "target"
+	TakenKey      = Prefix + "taken"
+	MovesPrefix   = keys.OwnPrefix + "moved/" // of a bucket that a server has moved to
 )
 
 // State is what a target knows of the copy in it.
@@ -79,7 +81,7 @@ func NewestState(listed []core.Item) (n uint64) {
 func Copied(key string) bool {
 	return !IsForeign(key) && !strings.HasPrefix(key, keys.HoldsPrefix) && hasAnyPrefix(key, keys.SlotsPrefix, "data/",
 		keys.GenerationsPrefix, keys.ManifestsPrefix, keys.PartsPrefix, keys.LogsPrefix, keys.ReadLeasesPrefix,
-		keys.PausesPrefix, keys.AnswersPrefix, incident.Prefix, RunsPrefix)
+		keys.PausesPrefix, keys.AcceptsLossKey, keys.AnswersPrefix, incident.Prefix, RunsPrefix)
 }
 
 func hasAnyPrefix(key string, prefixes ...string) bool {

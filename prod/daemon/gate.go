@@ -48,7 +48,7 @@ func (c *Cluster) openGate(ctx context.Context) (err error) {
 	c.gate, err = gate.Open(ctx, gate.Config{
 		Env:       core.Env{Dials: c.Dials, Stores: c.Stores, Generation: c.Generation},
 		ClusterID: c.identity.ID, Meta: c.meta, Stores: c.objects, Retired: c.isRetired, Now: c.now, Log: c.Log, Incidents: &c.incidents,
-		Running: c.running.describe, Latency: c.s3.Latency, NoncePrefix: c.move.site.NoncePrefix(),
+		Running: c.running.describe, Latency: c.s3.Latency, NoncePrefix: c.move.noncePrefix,
 	})
 	if err == nil && c.looks {
 		err = c.gate.AwaitFirstCheck(ctx)

@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -21,10 +20,10 @@ import (
 type move struct {
 	store core.Store // that may be a copy; "": none is checked
 	// probes says that a copy is probed even by Init, since the cluster cannot return to its source.
-	probes  bool
-	timeout timeout
-	site    copies.Site                   // of the open stores
-	copy    atomic.Pointer[s3store.Store] // once it has passed the check
+	probes      bool
+	timeout     timeout
+	noncePrefix string                        // names the sites of the open stores
+	copy        atomic.Pointer[s3store.Store] // once it has passed the check
 }
 
 // soleStore returns the store of a cluster that has only one, or "". No other cluster has copies.
@@ -40,12 +39,16 @@ func (m *move) expect(cluster format.Membership, from *Config) {
 	m.store, m.probes, m.timeout = soleStore(cluster), !from.Unprobed, from.timeout
 }
 
-// siteOf returns where the terms of a process with these stores are taken.
-func siteOf(m format.Membership, stores []*s3store.Store) copies.Site {
-	if soleStore(m) == "" || len(stores) != 1 {
-		return copies.SeveralSites
+// noncePrefixOf says where the terms of a process with these stores are taken.
+func noncePrefixOf(m format.Membership, stores []*s3store.Store) string {
+	var sites []copies.Site
+	for _, s := range stores {
+		sites = append(sites, copies.SiteOf(s.Place()))
 	}
-	return copies.SiteOf(stores[0].Place())
+	if soleStore(m) == "" || len(stores) != 1 {
+		return copies.NoncePrefixOfSeveral(sites)
+	}
+	return sites[0].NoncePrefix()
 }
 
 // CheckBucket refuses a bucket as Init and Open would, for whoever writes a question there before these. It also
@@ -70,10 +73,10 @@ func CheckBucket(ctx context.Context, c Config, m format.Membership, receipt str
 		return strayedError(asking, s, err)
 	}
 	r.Progress = func(ctx context.Context) (copies.Progress, error) { return ReadProgress(ctx, c.Meta, m.Cluster) }
-	if _, err = mirror.Check(ctx, s, r); err != nil && !isUnfit(err) {
-		return fmt.Errorf("%w: %w", errStoreUnavailable, err)
+	if _, err = mirror.Check(ctx, s, r); err != nil {
+		return unlessUnfit(err)
 	}
-	return err
+	return nil
 }
 
 // checkMove refuses a store that lacks what the cluster has written to its copy, or to its source.

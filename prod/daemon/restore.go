@@ -12,6 +12,7 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
+	copies "nova/core/mirror"
 	"nova/core/restore"
 	"nova/internal/remedy"
 	"nova/prod/s3store"
@@ -32,7 +33,10 @@ type RestoreOptions struct {
 	Asked *Contender
 	// FromCopy allows the buckets to hold a whole copy by nova backup copy, which lacks later records.
 	FromCopy bool
-	isCopy   bool
+	// IssuedTokens counts only if the buckets are a copy or a replica. One that has such tokens is refused without it.
+	IssuedTokens copies.Tokens
+	// AcceptLossOf is AcceptLoss for a server, if the newest backup is of this generation: see weighConsent.
+	AcceptLossOf uint32
 	// Serves says that the process serves the cluster afterwards, with the same Config. The restore first refuses
 	// whatever would keep it from that. It also finishes a cluster whose first start was interrupted.
 	Serves bool
@@ -47,6 +51,13 @@ type Restored struct {
 	Alive   []string               // the processes that have answered
 	restore.Report
 
+	Origin copies.Origin
+	// UndecidedTokens counts the issued tokens of a copy, if the operator has made no choice for them.
+	UndecidedTokens int64
+	// Consent is the flag that would accept a loss, if the server's own --accept-loss does not count.
+	Consent string
+
+	source     source
 	manifest   format.Manifest   // the newest
 	membership format.Membership // in that
 }
@@ -55,10 +66,12 @@ type Restored struct {
 // the old one. One standard bucket of c is enough: the backups name the others, and the dials. If
 // Restore is interrupted, it can be run again.
 func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err error) {
+	defer func() { err = r.explainConsent(err) }()
 	given, replaces := c, o.ReplaceSetBack && !o.CheckOnly
 	cl, losses, err := r.open(ctx, c, &o)
 	if err == nil {
 		defer cl.Close()
+		err = r.traceOrigin(ctx, cl, &o)
 	}
 	if err == nil && !replaces && (o.RefuseAlive || o.CheckOnly) {
 		err = r.lookFirst(ctx, cl, &o)
@@ -83,7 +96,7 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 		err = r.inMemory(ctx, cl, &o, losses)
 		return r, err
 	}
-	if err := cl.takeCopy(ctx, &o); err != nil {
+	if err := r.takeCopy(ctx, &o); err != nil {
 		return r, fmt.Errorf("restore: %w", err)
 	}
 	if o.Asked == nil && !o.CheckOnly {
@@ -213,7 +226,10 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 	}
 	defer cl.Close()
 	manifest, m := r.manifest, r.membership
-	if err := checkUploaded(ctx, cl, c.S3.Renamed, m, o); err != nil {
+	if err := r.weighConsent(ctx, cl, o); err != nil {
+		return nil, err
+	}
+	if err := r.source.checkUploaded(ctx, cl, c.S3.Renamed, m, o); err != nil {
 		return nil, err
 	}
 	o.Lost, o.Retired = slices.DeleteFunc(slices.Clone(o.Lost), m.IsRetired), m.Retired

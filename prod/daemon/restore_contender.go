@@ -143,7 +143,7 @@ func (n *Contender) answer(ctx context.Context, cl *Cluster, q *question, store 
 func (n *Contender) Ask(ctx context.Context, current format.Membership, enough start.Others) (strongest start.Others, who string, err error) {
 	var cl *Cluster
 	if c, o := n.config, n.options; current.ID == "" {
-		cl, _, err = new(Restored).open(ctx, c, &o) // It refuses before the question what the restore would after it.
+		cl, err = openToAsk(ctx, c, &o)
 	} else {
 		c.Buckets[core.Standard] = withoutRetired(current, c.Buckets[core.Standard])
 		cl, err = OpenBackups(ctx, c, current.ID)
@@ -163,6 +163,20 @@ func (n *Contender) Ask(ctx context.Context, current format.Membership, enough s
 		}
 	}
 	return strongest, who, nil
+}
+
+// openToAsk refuses before the question what the restore would refuse after it.
+func openToAsk(ctx context.Context, c Config, o *RestoreOptions) (*Cluster, error) {
+	var r Restored
+	cl, _, err := r.open(ctx, c, o)
+	if err != nil {
+		return nil, r.explainConsent(err)
+	}
+	if err := r.traceOrigin(ctx, cl, o); err != nil {
+		cl.Close()
+		return nil, err
+	}
+	return cl, nil
 }
 
 // weigh takes the answer of a release before 0.7, which has no kind, for that of a working metastore.

@@ -19,13 +19,16 @@ const localStore = "local"
 
 // checkUploaded refuses to restore from a bucket that is given under a wrong name, or that may lack
 // records. Slots that a copy or an upload lacks would look like the end of their chain.
-func checkUploaded(ctx context.Context, cl *Cluster, renamed map[string]string, m format.Membership, o *RestoreOptions) error {
+func (from *source) checkUploaded(ctx context.Context, cl *Cluster, renamed map[string]string, m format.Membership, o *RestoreOptions) error {
 	given := cl.storeNames()
 	if !slices.ContainsFunc(given, func(s core.Store) bool { return slices.Contains(m.Stores, s) }) {
 		return cl.misnamed(m, given[0], cmp.Or(renamed[string(given[0])], string(given[0])))
 	}
 	r, name := mirror.Request{Use: copies.ToRestore}, given[0]
-	if bucket := renamed[localStore]; m.Home() == localStore && bucket != "" && bucket != localStore && cl.objects[localStore] != nil && !o.AcceptLoss {
+	bucket := renamed[localStore]
+	needsReceipt := m.Home() == localStore && bucket != "" && bucket != localStore && cl.objects[localStore] != nil
+	from.mayBeUpload = needsReceipt && o.AcceptLoss
+	if needsReceipt && !o.AcceptLoss {
 		r.Receipt, name = copies.MovesPrefix, localStore // That of any move will do.
 	} else if len(given) > 1 {
 		return nil
@@ -38,14 +41,15 @@ func checkUploaded(ctx context.Context, cl *Cluster, renamed map[string]string, 
 		return err
 	}
 	facts, err := mirror.Check(ctx, s, r)
-	o.isCopy = err == nil && facts.Decide() == copies.Unused
+	from.unused = err == nil && facts.Decide() == copies.Unused
 	switch {
-	case !o.isCopy:
+	case !from.unused:
 		return err
 	case len(given) > 1:
 		return fmt.Errorf("%s holds a copy: restore it without other buckets", s.Place())
 	}
-	return checkCopy(cl, s, cmp.Or(facts.State, &copies.State{}).Whole.Began(), o)
+	from.state = facts.State
+	return checkCopy(cl, s, from.began(), o)
 }
 
 // misnamed says how to give a store, whose bucket holds a cluster that does not know the store's name.
@@ -70,30 +74,10 @@ func checkCopy(cl *Cluster, s *s3store.Store, began core.Ms, o *RestoreOptions) 
 		return fmt.Errorf("%s holds no whole copy, since nova backup copy has never finished there or its state is damaged: run it again. If the source is lost, give --accept-loss, which gives up what the copy lacks", s.Place())
 	case !o.FromCopy && !o.AcceptLoss:
 		return fmt.Errorf("%s holds a copy of %s, without later records. To move a server there, first start it with its --data and this bucket. If it is lost, start once with a new --data and --restore alone, or give --accept-loss: both give up the later records", s.Place(), at)
-	default:
-		cl.Log.Warn("this is a copy: it lacks what was acknowledged later, and stops being a copy once it is restored", "in", s.Place(), "of", at)
+	case o.Until > began: // A recovery has no report of a restore.
+		cl.Log.Warn("this is a copy from before the time to recover: it lacks what was acknowledged later", "in", s.Place(), "of", at)
 	}
 	return nil
-}
-
-// onlyStore is nil unless one bucket is open. Only such a cluster has copies.
-func (c *Cluster) onlyStore() (*s3store.Store, error) {
-	if names := c.storeNames(); len(names) == 1 {
-		return c.s3.Store(names[0], s3store.Bucket{Name: string(names[0])})
-	}
-	return nil, nil
-}
-
-// takeCopy comes before the first write of a restore.
-func (c *Cluster) takeCopy(ctx context.Context, o *RestoreOptions) error {
-	if !o.isCopy || o.CheckOnly {
-		return nil
-	}
-	only, err := c.onlyStore()
-	if only == nil {
-		return err
-	}
-	return mirror.Take(ctx, only, o.AcceptLoss)
 }
 
 // markBegunInBucket spares a new cluster whose bucket is given as local=s3://NAME the check of an upload.

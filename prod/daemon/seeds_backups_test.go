@@ -13,6 +13,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	copies "nova/core/mirror"
 	"nova/core/restore"
 	"nova/core/serve"
 	"nova/internal/testkit/steptest"
@@ -171,6 +172,7 @@ func (s *clusterSeed) drawRestoreOptions() (o RestoreOptions) {
 	o.CheckOnly, o.RefuseAlive, o.AcceptLoss = s.oneIn(4, "check only"), s.oneIn(4, "refuse alive"), s.oneIn(3, "accept loss")
 	o.Quick, o.Serves = s.oneIn(2, "quick"), s.oneIn(3, "serves")
 	o.Cluster = oneOf(s, "name", "", "a", s.membership().ID)
+	o.IssuedTokens = oneOf(s, "issued tokens", "", copies.RevokeTokens)
 	if s.oneIn(2, "progress") {
 		o.Progress = func(restore.Report) {}
 	}
@@ -217,7 +219,8 @@ func (s *clusterSeed) restore(logIsLost bool) {
 			s.setObject(core.Obj{Store: "a", Key: keys.TermObject(1, 99)}, "another")
 		}
 	}
-	noteOptions(s, &o, "Retired", "NewCluster", "Until", "FromCopy") // Restore sets the first two, and other steps the rest.
+	// Restore sets the first three, and other steps or TestSeedsOfHistories the rest.
+	noteOptions(s, &o, "Retired", "NewCluster", "RevokeTokens", "Until", "FromCopy", "AcceptLossOf")
 	paused := o.Lost == nil && s.copyPause()
 	s.setObject(core.Obj{Store: "a", Key: keys.Question(WallClock() - 3_600_000)}, "a restore that was killed")
 	causes := thatApply(map[string]bool{
@@ -245,6 +248,7 @@ func (s *clusterSeed) restore(logIsLost bool) {
 		s.spared(func() { s.compareAttempts(ctx, o) })
 		isFirst := len(s.objects(keys.GenerationObject(2))) == 0
 		r, err := Restore(ctx, s.config, o)
+		s.expect(r.Origin == copies.Origin{}, "the cluster's own bucket is taken for %+v", r.Origin)
 		s.expect(logIsLost || o.Lost != nil || len(r.Losses) == 0, "a restore reports %q", r.Losses)
 		if causes != nil {
 			return s.refusal(err, causes...)

@@ -284,10 +284,11 @@ func (s *clusterSeed) restoreElsewhere() {
 		if s.membership().ID != "" {
 			return nil
 		}
-		_, err := Restore(ctx, s.config, o)
+		r, err := Restore(ctx, s.config, o)
 		if refused {
 			return s.refusal(err, "--accept-loss")
 		}
+		s.expect(err != nil || r.Origin.IsCopy == (origin != "begun there"), "a bucket that is %q is reported as %+v", origin, r.Origin)
 		return err
 	})
 	if !refused {

@@ -59,7 +59,7 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 	if err := c.checkStores(ctx, stores); err != nil {
 		return err
 	}
-	c.move.site = siteOf(c.identity, stores)
+	c.move.noncePrefix = noncePrefixOf(c.identity, stores)
 	var admitted sync.WaitGroup
 	for i, s := range stores {
 		admitted.Go(func() { errs[i] = c.admitStore(ctx, s) })

@@ -363,10 +363,10 @@ func (s *commandSeed) verifyAndTake() {
 	c = s.drawCommand(append(requests, "target write", "target delete"), "a lost reply")
 	c.left.Store(min(c.left.Load(), steptest.Pick[int64](s.Case, "at most", 16, 1, 2)))
 	accepts, before := steptest.Pick(s.Case, "accept loss", false, true), maps.Clone(s.target.Objects)
-	err = Take(c.ctx, c.open(s.target), accepts)
+	err = Take(c.ctx, c.open(s.target), accepts, "")
 	if err != nil && c.mayFail() {
 		s.checkCopy()
-		err = Take(s.Context(), s.calm().open(s.target), accepts)
+		err = Take(s.Context(), s.calm().open(s.target), accepts, "")
 	}
 	s.checkCopy()
 	switch {
@@ -390,14 +390,14 @@ func (s *commandSeed) takeRemains() {
 	store, before := s.calm().open(s.target), maps.Clone(s.target.Objects)
 	if s.copied != nil {
 		deleteUnder(s.target.Objects, mirror.StatesPrefix)
-		if Take(s.Context(), store, false) == nil {
+		if Take(s.Context(), store, false, "") == nil {
 			s.Fatal("a copy without its state is taken")
 		}
 	}
 	if isCopy, began, _ := Look(s.Context(), store); !isCopy || began > 0 { // The first run has failed early, or late.
 		return
 	}
-	err := Take(s.Context(), store, true)
+	err := Take(s.Context(), store, true, "")
 	for key := range s.server.written {
 		if err != nil || before[key] != s.target.Objects[key] {
 			s.Fatalf("%s is gone, or the rest is not taken: %v", key, err)

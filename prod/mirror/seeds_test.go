@@ -224,7 +224,7 @@ func takeIfWhole(store *s3store.Store) error {
 	if _, began, err := Look(context.Background(), store); began == 0 {
 		return err
 	}
-	return Take(context.Background(), store, false)
+	return Take(context.Background(), store, false, "")
 }
 
 // checkTaken requires that the newest backup restores, with no gap before any slot or log object.

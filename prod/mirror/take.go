@@ -29,12 +29,19 @@ const mendOrAccept = "if its source still exists, repeat the nova backup copy th
 
 // Take makes a copy the store of a restore. It ends any run that still writes to it, and removes what
 // is no part of the last whole one. With acceptLoss it takes a copy that is not whole, and removes nothing
-// from that. It can be interrupted and repeated.
-func Take(ctx context.Context, s *s3store.Store, acceptLoss bool) error {
+// from that. It records the choice for the tokens while the store is still known as a copy. It can be interrupted and
+// repeated.
+func Take(ctx context.Context, s *s3store.Store, acceptLoss bool, tokens mirror.Tokens) error {
+	finish := func(at core.Ms) error {
+		if err := RecordOrigin(ctx, s, mirror.Origin{IsCopy: true, At: at, Tokens: tokens}); err != nil {
+			return err
+		}
+		return MarkTaken(ctx, s, mirror.Restored)
+	}
 	t, err := openTarget(ctx, store{Store: s})
 	switch {
 	case errors.Is(err, errDamaged) && acceptLoss:
-		return MarkTaken(ctx, s, mirror.Restored)
+		return finish(0)
 	case err != nil || !t.isCopy():
 		return err
 	}
@@ -71,7 +78,7 @@ func Take(ctx context.Context, s *s3store.Store, acceptLoss bool) error {
 			return err
 		}
 	}
-	return MarkTaken(ctx, s, mirror.Restored)
+	return finish(closed.Whole.Began())
 }
 
 // MarkTaken records that a store is a server's, so that no run writes to it any more. A bucket also gets a

@@ -15,6 +15,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	copies "nova/core/mirror"
+	"nova/core/restore"
 	"nova/core/serve"
 	"nova/internal/provider"
 	"nova/internal/testkit/memstores"
@@ -42,6 +43,8 @@ type history struct {
 	star   *daemon.Star // nil: no server runs
 	end    func(killed bool)
 	stream uint64
+
+	interruptAt restore.Phase // ends the servers whose restore reaches it; 0: none
 }
 
 func newHistory(t *testing.T, c *steptest.Case) *history {
@@ -104,6 +107,8 @@ type process struct {
 	scheme string // both lead to the same buckets
 	dead   atomic.Bool
 	writes []string
+
+	wasInterrupted atomic.Bool // see history.interruptAt
 
 	fault, of   string // what happens to one request, whose name has this text
 	skip        int    // such requests that come first
@@ -218,7 +223,7 @@ func (h *history) supervise(m *modelMetastore, b *modelBucket, server Server) (w
 	if wasHit {
 		h.note("a fault")
 	}
-	if err != nil && wasHit && !server.mode().Unattended() {
+	if err != nil && wasHit && !server.mode().Unattended() && !p.wasInterrupted.Load() {
 		err = p.serve(m, b, server)
 	}
 	h.Locked(func() { writes = slices.Clone(p.writes) })
@@ -232,7 +237,17 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error 
 	server.Connect = func(context.Context) (Connection, error) {
 		return Connection{Config: p.config(m, b), Copied: m.place == "moved", Receipt: m.receipt, Close: func() {}}, nil
 	}
+	ctx, cancel := context.WithTimeout(p.Context(), 30*time.Minute)
+	p.Cleanup(cancel)
 	server.RunRestore = func(ctx context.Context, c daemon.Config, o daemon.RestoreOptions) error {
+		progress := o.Progress
+		o.Progress = func(r restore.Report) {
+			progress(r)
+			if p.interruptAt != 0 && r.Phase == p.interruptAt {
+				p.wasInterrupted.Store(true)
+				cancel()
+			}
+		}
 		_, err := daemon.Restore(ctx, c, o)
 		return err
 	}
@@ -241,8 +256,6 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error 
 		<-ctx.Done()
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(p.Context(), 30*time.Minute)
-	p.Cleanup(cancel)
 	go func() { ended <- server.Run(ctx) }()
 	select {
 	case err := <-ended:
@@ -271,20 +284,20 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error 
 }
 
 func (h *history) readRecords() (bodies []string) {
-	session, err := h.on.NewSession(nil)
-	h.must(err)
-	defer func() { _ = session.Close(h.Context()) }() // It holds no lease.
-	if h.stream == 0 {
-		h.stream, err = session.Create(h.Context(), serve.Spec{Bucket: "b", Name: "s"})
+	h.inSession(func(session *daemon.Session) {
+		var err error
+		if h.stream == 0 {
+			h.stream, err = session.Create(h.Context(), serve.Spec{Bucket: "b", Name: "s"})
+			h.must(err)
+		}
+		_, err = h.star.Open(h.Context(), h.stream)
 		h.must(err)
-	}
-	_, err = h.star.Open(h.Context(), h.stream)
-	h.must(err)
-	_, err = session.Read(h.Context(), h.stream, 0, 0, func(r *daemon.Record) error {
-		bodies = append(bodies, string(r.Body))
-		return nil
+		_, err = session.Read(h.Context(), h.stream, 0, 0, func(r *daemon.Record) error {
+			bodies = append(bodies, string(r.Body))
+			return nil
+		})
+		h.must(err)
 	})
-	h.must(err)
 	return bodies
 }
 

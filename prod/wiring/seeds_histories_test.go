@@ -22,9 +22,15 @@ import (
 //  1. A right start works, with every record, whatever was tried before.
 //  2. A wrong start is refused, changes nothing, and names the remedy.
 //  3. A copy that succeeds has every acknowledged record, or says that the metastore has not confirmed that.
+//  4. A copy or a replica with issued tokens is restored only with a choice, which an interruption does not lose. Any
+//     other start keeps exactly the tokens that were not revoked, whatever its flags.
+//  5. --accept-loss accepts the loss at hand, and no later one.
 func TestSeedsOfHistories(t *testing.T) {
 	tier.Long(t)
-	coverage := steptest.Cover(t, "a move", "a restored copy", "a wrong start", "a wrong copy", "an unconfirmed copy", "an unattended recovery", "a fault")
+	coverage := steptest.Cover(t, "a move", "a restored copy", "a wrong start", "a wrong copy", "an unconfirmed copy", "an unattended recovery", "a fault",
+		"a revocation after a copy, and its restore", "a restored replica", "an interrupted restore of a copy",
+		"a move with tokens", "a takeover with tokens, and revoke left in the unit", "an own restore with tokens, and revoke left in the unit",
+		"a loss at hand, with --accept-loss", "a later loss, with --accept-loss left in the unit")
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		h := newHistory(t, c)
 		h.note = func(event string) { coverage.Event(c, event, true) }
@@ -33,9 +39,11 @@ func TestSeedsOfHistories(t *testing.T) {
 		steps := map[string]func(){
 			"move": h.move, "restore a copy": h.restoreCopy, "rehearse": h.rehearse, "roll back": h.rollBack, "take over": h.takeOver,
 			"copy": func() { h.copy(h.last, h.last.home) }, "copy any": h.copyAny, "start any": h.startAny, "append": h.append, "stop": h.stop,
+			"restore a replica": h.restoreReplica, "lose again": h.loseAgain,
 		}
 		for range 4 {
-			steps[steptest.Pick(c, "step", "move", "copy any", "restore a copy", "start any", "rehearse", "roll back", "copy", "take over", "append", "stop")]()
+			steps[steptest.Pick(c, "step", "move", "copy any", "restore a copy", "start any", "rehearse", "roll back", "copy", "take over",
+				"restore a replica", "lose again", "append", "stop")]()
 		}
 		h.start(h.last, h.last.home)
 	}))
@@ -49,6 +57,11 @@ type modelBucket struct {
 	objects objects
 	records []string // that were acknowledged on it, or on its source before it was copied
 	run     int      // the last whose records it has
+
+	tokens, revoked []string // the ids of those that were issued
+	hasLeftFlag     bool     // a server has served with --accept-loss, and none on a directory without it since
+	isReplica       bool     // another tool has made it, and no server has used it
+	isTaken         bool     // it is a copy whose restore was interrupted
 
 	isCopy  bool         // no server has used it
 	stopped bool         // it was copied after the end of that run
@@ -68,6 +81,7 @@ func (h *history) newBucket() *modelBucket {
 func (h *history) duplicate(of *modelBucket) *modelBucket {
 	b := h.newBucket()
 	b.objects, b.records, b.run, b.isCopy, b.stopped = maps.Clone(of.objects), of.records, of.run, true, of.stopped
+	b.tokens, b.revoked, b.hasLeftFlag = of.tokens, of.revoked, of.hasLeftFlag
 	return b
 }
 
@@ -111,16 +125,17 @@ func (h *history) move() {
 func (h *history) restoreCopy() {
 	lost, old := h.last, h.last.home
 	night := h.copy(lost, old)
-	if steptest.Pick(h.Case, "appends first", true, false) {
+	if steptest.Pick(h.Case, "appends and revokes first", true, false) {
 		h.append()
+		h.revokeToken()
 	}
 	for range h.Below("duplicates that are restored first", 2) {
 		h.restore(h.duplicate(night), lost)
 	}
 	if steptest.Pick(h.Case, "the restore is interrupted at first", false, true) {
 		h.stop()
-		h.inBucket(night, func(s *s3store.Store) error { return mirror.Take(h.Context(), s, false) })
-		night.stopped = false
+		h.inBucket(night, func(s *s3store.Store) error { return mirror.Take(h.Context(), s, false, "") })
+		night.stopped, night.isTaken = false, true
 		h.start(lost, night)
 	}
 	h.restore(night, lost)
@@ -190,6 +205,12 @@ func (h *history) restore(b *modelBucket, other *modelMetastore) {
 	if b.isCopy {
 		h.note("a restored copy")
 	}
+	if b.isCopy || b.isReplica {
+		h.restoreOther(m, b, server)
+		return
+	}
+	server.Options.IssuedTokens = h.leftInUnit()
+	h.noteOwn(map[bool]string{true: "a takeover", false: "an own restore"}[server.TakeOver], b, server)
 	h.mustServe(m, b, server)
 }
 
@@ -198,10 +219,11 @@ func (h *history) start(m *modelMetastore, b *modelBucket) {
 	h.stop()
 	flag := steptest.Pick(h.Case, "flag", "unattended", "", "--restore")
 	server := Server{Restore: flag == "--restore" || (flag != "" && m.shared), TakeOver: flag == "unattended" && !m.shared}
-	server.Options.FromCopy = server.Restore && !m.shared
+	server.Options.FromCopy, server.Options.IssuedTokens = server.Restore && !m.shared, h.leftInUnit()
 	switch isUnattended := server.TakeOver || (server.Restore && m.shared); {
 	case b.isAdoptableBy(m):
 		h.note("a move")
+		h.noteOwn("a move", b, server)
 		h.mustServe(m, b, server)
 	case b != m.home:
 		h.mustRefuse(m, b, server)
@@ -209,6 +231,7 @@ func (h *history) start(m *modelMetastore, b *modelBucket) {
 		h.mustServe(m, b, server)
 	case isUnattended:
 		h.note("an unattended recovery")
+		h.noteOwn("an own restore", b, server)
 		h.mustServe(m, b, server)
 	default:
 		if _, err := h.supervise(m, b, server); !isOutdated(err) {
@@ -233,12 +256,23 @@ func (h *history) mustServe(m *modelMetastore, b *modelBucket, server Server) {
 	if read := h.readRecords(); !slices.Equal(read, b.records) {
 		h.Fatalf("a server must have all acknowledged records: %s has %q, want %q", b.name, read, b.records)
 	}
+	if ids := h.readTokens(); !slices.Equal(ids, b.tokens) {
+		h.Fatalf("a server must have exactly the tokens that were not revoked: %s has %q, want %q", b.name, ids, b.tokens)
+	}
+	b.isReplica, b.isTaken = false, false
+	b.hasLeftFlag = server.Options.AcceptLoss || (b.hasLeftFlag && m.shared)
 	if m.run == 0 {
 		h.metastores = append(h.metastores, m)
 	}
 	h.runs++
 	h.last, m.home, m.run, m.place, b.run, b.isCopy = m, b, h.runs, "served", h.runs, false
 	h.appendRecord()
+	switch steptest.Pick(h.Case, "a token is", "issued", "issued", "revoked", "left") {
+	case "issued":
+		h.issueToken()
+	case "revoked":
+		h.revokeToken()
+	}
 }
 
 func (h *history) mustRefuse(m *modelMetastore, b *modelBucket, server Server) {
@@ -290,6 +324,7 @@ func (h *history) copy(m *modelMetastore, from *modelBucket) *modelBucket {
 		h.buckets = append(h.buckets, to)
 	}
 	to.records, to.run, to.isCopy, to.stopped, to.source = from.records, from.run, true, !isActive, from
+	to.tokens, to.revoked, to.hasLeftFlag = from.tokens, from.revoked, from.hasLeftFlag
 	if steptest.Pick(h.Case, "a duplicate is restored and read", false, false, false, true) {
 		h.readDuplicate(to)
 	}

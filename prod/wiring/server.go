@@ -30,7 +30,8 @@ type Server struct {
 	Restore, TakeOver bool // the flags
 	Shared            bool // the metastore is a Database, and not a directory
 	// Options has the flags that say what to restore. Those that accept a loss hold only for a metastore that
-	// is empty when the process starts: they were given for that loss.
+	// is empty when the process starts: they were given for that loss. The restore also ignores those with which a
+	// server has served before.
 	Options daemon.RestoreOptions
 	Log     *slog.Logger
 
@@ -136,6 +137,9 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 	s.served, s.unexplained, s.restored = on.Identity().ID, 0, false
 	clear(s.denied[:])
 	s.heardServing, s.heardLost, s.superseded = time.Time{}, time.Time{}, time.Time{}
+	if s.Options.AcceptLoss || !s.Shared { // Another server of a database may still have the flag.
+		on.NoteConsent(ctx, s.Options.AcceptLoss)
+	}
 	if s.Shared { // A standby that is promoted under running servers serves the cluster from then on.
 		on.OnEachConnection(a.database().MarkPlace)
 	}

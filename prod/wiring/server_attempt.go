@@ -237,7 +237,7 @@ func (a *attempt) options() daemon.RestoreOptions {
 	case a.served != "":
 		o = daemon.RestoreOptions{Cluster: a.served}
 	case len(a.cluster.Stores) > 0:
-		o = daemon.RestoreOptions{Cluster: a.cluster.ID}
+		o = daemon.RestoreOptions{Cluster: a.cluster.ID, IssuedTokens: o.IssuedTokens}
 	}
 	o.Serves = true
 	return o

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -41,7 +42,8 @@ type mirrored struct {
 	mended   int // of those: they came before a successful run that read everything back
 	harmed   []harmedObject
 
-	snapshots []*mirrored // of the copy after successful runs
+	toldOf    map[string]moment // catalog.toldOf when the last successful run began
+	snapshots []*mirrored       // of the copy after successful runs
 }
 
 // aimedWrite has something happen to a run at one of its writes to the copy.
@@ -193,7 +195,8 @@ func (m *mirrored) keepSnapshot() {
 				}
 			}
 		})
-		snapshot.promised, m.snapshots = m.promised, append(m.snapshots, snapshot)
+		snapshot.promised, snapshot.toldOf = m.promised, m.toldOf
+		m.snapshots = append(m.snapshots, snapshot)
 	})
 }
 
@@ -223,7 +226,8 @@ func (m *mirrored) copy(ctx context.Context, p *process, acceptLoss bool) (mirro
 func (m *mirrored) copyAndJudge(ctx context.Context, p *process, acceptLoss bool) (mirror.Result, error) {
 	r, began, wasFull := m.r, time.Now(), m.full.Load()
 	var told, harms int
-	r.s.locked(func() { told, harms = len(r.told.judged), m.harms })
+	var toldOf map[string]moment
+	r.s.locked(func() { told, toldOf, harms = len(r.told.judged), maps.Clone(r.told.toldOf), m.harms })
 	result, err := m.copy(ctx, p, acceptLoss)
 	r.s.locked(func() {
 		hindered := ctx.Err() != nil || m.rivals || wasFull || m.harms > harms
@@ -231,6 +235,9 @@ func (m *mirrored) copyAndJudge(ctx context.Context, p *process, acceptLoss bool
 			r.s.say("nothing is wrong, and no copy is made: " + err.Error())
 		}
 		if err == nil {
+			if told >= m.promised {
+				m.toldOf = toldOf
+			}
 			if m.promised = max(m.promised, told); result.Unchecked == 0 {
 				m.mended = max(m.mended, harms)
 			}

@@ -13,7 +13,6 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/prod/daemon"
 	"nova/prod/mirror"
 )
 
@@ -151,7 +150,7 @@ func (m *mirrored) tryRestore() error {
 	r, p := m.r, &process{name: "restore"}
 	config := r.config(p)
 	config.S3, config.Meta = m.reach(p), m.s.database(r.net, p, m.s.address)
-	if report, err := daemon.Restore(context.Background(), config, daemon.RestoreOptions{FromCopy: true}); err != nil {
+	if report, err := m.restoreAndChoose(config); err != nil {
 		return fmt.Errorf("%w %q", err, report.Losses)
 	}
 	var judge *law.Judge

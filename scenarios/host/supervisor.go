@@ -211,6 +211,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	r.engine.describe(&config, r.shape.takesOver)
 	server := wiring.Server{
 		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: !r.shape.takesOver, Log: config.Log,
+		Options: daemon.RestoreOptions{IssuedTokens: r.leftInUnit()},
 		CheckFiles: func() (err error) {
 			if p.tokensFile != "" {
 				_, err = front.ReadTokens(p.tokensFile, config.Log)
@@ -271,6 +272,7 @@ func (r *run) runRestore(ctx context.Context, n *node, c daemon.Config, o daemon
 		}
 	}
 	report, err := daemon.Restore(ctx, c, o)
+	r.checkOwnBucket(&report)
 	c.Log.Info("a restore has ended", "generation", report.Generation, "err", err)
 	if len(report.Losses) > 0 || err != nil && strings.Contains(err.Error(), "--accept-loss") {
 		r.s.blame(fmt.Sprintf("a restore reports losses: %q, %v", report.Losses, err))

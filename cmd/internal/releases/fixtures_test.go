@@ -115,7 +115,11 @@ func testCopyContinues(t *testing.T, nova novabin.Binary) {
 func restore(t *testing.T, nova novabin.Binary, name, dir string, m *manifest) {
 	must(t, os.RemoveAll(filepath.Join(dataOf(name, dir), "etcd")))
 	must(t, os.RemoveAll(filepath.Join(dir, dumpFile)))
-	d := serverOf(t, name, dir)(nova, "--restore", "--tokens", filepath.Join(dir, tokensFile))
+	flags := []string{"--restore", "--tokens", filepath.Join(dir, tokensFile)}
+	if name == backupCopy {
+		flags = append(flags, "--issued-tokens=keep")
+	}
+	d := serverOf(t, name, dir)(nova, flags...)
 	d.token = m.Token
 	d.awaitRetention(m)
 	d.checkStreams(m)
