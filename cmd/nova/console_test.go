@@ -3,6 +3,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -49,6 +50,34 @@ func TestConsoleInABrowser(t *testing.T) {
 		b.shoot(filepath.Join(*screenshots, "console-dark.png"), 1100, "dark")
 		b.shoot(filepath.Join(*screenshots, "console-phone.png"), 390, "dark")
 	}
+}
+
+func TestTheConsoleAsksForATokenInABrowser(t *testing.T) {
+	tier.Tools(t)
+	tokens := filepath.Join(t.TempDir(), "tokens")
+	admin, reader := tokenIn(t, tokens, asAdministrator), tokenIn(t, tokens, "reader --may read")
+	t.Setenv("NOVA_TOKEN", admin)
+	b := openBrowser(t)
+	p, console := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--tokens", tokens, "--listen=127.0.0.1:0"}, consoleOfDev)
+	server, _ := p.Dev()
+	succeed(t, "", "stream", "create", "orders", "--server", server)
+	const asks = `document.querySelector("#token")?.checkVisibility() && document.body.innerText.includes("read and manage every basin")`
+	const shows = `document.querySelector("#list")?.innerText.includes("nova-default/orders") && !document.querySelector("#token").checkVisibility()`
+	enter := func(token string) {
+		b.run(`document.querySelector("#token").value = "` + token + `"; document.querySelector("#sign-in button").click()`)
+	}
+	b.do("Page.navigate", map[string]any{"url": console[0] + "/console/#orders"}, nil)
+	b.await("the question for a token", asks)
+	enter(reader)
+	b.await("the question again", asks)
+	enter(admin)
+	b.await("the stream", shows)
+	b.await("the answer to the address's question", `document.querySelector("#answer").innerText.includes("nova-default/orders")`)
+	b.run(`window.isOld = true`)
+	b.do("Page.reload", map[string]any{}, nil)
+	b.await("the stream after a reload", `!window.isOld && `+shows)
+	noError(t, os.WriteFile(tokens, nil, 0o600))
+	b.await("the question after a revocation", asks+` && !document.body.innerText.includes("orders")`)
 }
 
 // work gives the console something to show: for a while records come, and old ones go.

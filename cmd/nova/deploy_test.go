@@ -69,7 +69,7 @@ func TestTheManifestsRun(t *testing.T) {
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	succeed(t, "", "token", "app", "--file", tokens, "--may", "read,append")
 	succeed(t, "", append(containerOf(t, "init").Args, on...)...)
-	for role, local := range map[string][]string{"star": {"--listen=127.0.0.1:0", "--tokens", tokens}, "auditor": nil} {
+	for role, local := range map[string][]string{"star": {"--listen=127.0.0.1:0", "--tokens", tokens}, "auditor": {"--tokens", tokens}} {
 		c := containerOf(t, role)
 		for _, p := range c.Ports {
 			if flag := map[string]string{"clients": "--listen=:", "metrics": "--metrics-listen=:"}[p.Name]; !slices.Contains(c.Args, flag+strconv.Itoa(p.ContainerPort)) {

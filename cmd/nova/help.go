@@ -57,12 +57,12 @@ var examples = map[string]string{
   nova serve --data data
 
   # One server on a bucket; add --s3 URL unless the store is Amazon's
-  nova serve --data data --bucket my-streams --tokens tokens --listen :7070
+  nova serve --data data --bucket my-streams --tokens tokens --listen :7070 --tls-cert tls.crt --tls-key tls.key
 
-  # With failover: run this on two machines or more
-  nova serve --postgres postgres://nova@db/nova --bucket my-streams --restore --tokens tokens --listen :7070`,
+  # With failover, behind a proxy that ends TLS: run this on two machines or more
+  nova serve --postgres postgres://nova@db/nova --bucket my-streams --restore --tokens tokens --listen http://:7070`,
 	"init":    "  nova init --name main " + exampleFleet,
-	"star":    "  nova star --tokens tokens --listen :7070 " + exampleFleet,
+	"star":    "  nova star --tokens tokens --listen :7070 --tls-cert tls.crt --tls-key tls.key " + exampleFleet,
 	"auditor": "  nova auditor " + exampleFleet,
 	"restore": `  nova restore --postgres postgres://nova@db/nova --bucket my-streams --dry-run
   nova restore --etcd http://etcd:2379 --standard-bucket my-streams`,

@@ -19,7 +19,7 @@ spec:
       containers:
         - name: auditor
           image: nova
-          args: [auditor, "--metrics-listen=:7080"]
+          args: [auditor, "--metrics-listen=:7080", --tokens=/etc/nova/tokens] # The tokens guard its console.
           envFrom:
             - configMapRef: {name: nova}
             - secretRef: {name: nova-credentials, optional: true}
@@ -31,6 +31,8 @@ spec:
           readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 5, timeoutSeconds: 5}
           resources: {requests: {cpu: 500m, memory: 1Gi, ephemeral-storage: 3Gi}, limits: {memory: 1Gi}}
           volumeMounts:
+            - {name: tokens, mountPath: /etc/nova, readOnly: true}
             - {name: tmp, mountPath: /tmp}
       volumes:
+        - {name: tokens, secret: {secretName: nova-tokens}}
         - {name: tmp, emptyDir: {}}

@@ -19,6 +19,10 @@ spec:
           image: registry.example.com/nova:devel
           args: [serve, --restore, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/tmp]
           env:
+            - {name: NOVA_TLS_CERT, value: /etc/nova-tls/tls.crt}
+            - {name: NOVA_TLS_KEY, value: /etc/nova-tls/tls.key}
+            - {name: NOVA_PEER_CA, value: /etc/nova-tls/ca.crt}
+            - {name: NOVA_PEER_NAME, value: nova-servers} # a name in the certificate
             - {name: NOVA_POSTGRES, valueFrom: {secretKeyRef: {name: nova-postgres, key: url}}}
             - {name: PGPASSFILE, value: /etc/nova-postgres/pgpass} # Read for each connection, unless the URL has a password.
             - {name: NOVA_BUCKET, value: my-streams}
@@ -37,10 +41,12 @@ spec:
           lifecycle: {preStop: {sleep: {seconds: 5}}} # until the Service has stopped sending clients
           volumeMounts:
             - {name: tokens, mountPath: /etc/nova, readOnly: true}
+            - {name: tls, mountPath: /etc/nova-tls, readOnly: true}
             - {name: postgres, mountPath: /etc/nova-postgres, readOnly: true} # With subPath, a new password would not arrive.
             - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: tokens, secret: {secretName: nova-tokens}}
+        - {name: tls, secret: {secretName: nova-tls}}
         - {name: postgres, secret: {secretName: nova-postgres}}
         - {name: tmp, emptyDir: {}}
 ---

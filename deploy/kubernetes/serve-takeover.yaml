@@ -24,6 +24,8 @@ spec:
           image: registry.example.com/nova:devel
           args: [serve, --take-over, --data=/var/lib/nova, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens]
           env:
+            - {name: NOVA_TLS_CERT, value: /etc/nova-tls/tls.crt}
+            - {name: NOVA_TLS_KEY, value: /etc/nova-tls/tls.key}
             - {name: NOVA_BUCKET, value: my-streams}
             - {name: AWS_REGION, value: us-east-1}
             - {name: NOVA_LOG_FORMAT, value: json}
@@ -40,10 +42,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/nova}
             - {name: tokens, mountPath: /etc/nova, readOnly: true}
+            - {name: tls, mountPath: /etc/nova-tls, readOnly: true}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: data, emptyDir: {}}
         - {name: tokens, secret: {secretName: nova-tokens}}
+        - {name: tls, secret: {secretName: nova-tls}}
         - {name: tmp, emptyDir: {}}
 ---
 apiVersion: v1

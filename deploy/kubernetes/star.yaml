@@ -20,6 +20,11 @@ spec:
         - name: star
           image: nova
           args: [star, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --slot-puts-per-second=20]
+          env:
+            - {name: NOVA_TLS_CERT, value: /etc/nova-tls/tls.crt}
+            - {name: NOVA_TLS_KEY, value: /etc/nova-tls/tls.key}
+            - {name: NOVA_PEER_CA, value: /etc/nova-tls/ca.crt}
+            - {name: NOVA_PEER_NAME, value: nova} # a name in the certificate
           envFrom:
             - configMapRef: {name: nova}
             - secretRef: {name: nova-credentials, optional: true}
@@ -34,8 +39,10 @@ spec:
           lifecycle: {preStop: {sleep: {seconds: 5}}} # until the Service has stopped sending clients
           volumeMounts:
             - {name: tokens, mountPath: /etc/nova, readOnly: true}
+            - {name: tls, mountPath: /etc/nova-tls, readOnly: true}
       volumes:
         - {name: tokens, secret: {secretName: nova-tokens}}
+        - {name: tls, secret: {secretName: nova-tls}}
 ---
 apiVersion: v1
 kind: Service

@@ -52,6 +52,8 @@ type InitOptions struct {
 	Name string // for people; "" is that of the cluster that is there already
 	// Beside allows buckets that hold another cluster.
 	Beside bool
+	// RefuseNew, unless it is nil, is the result if neither the metastore nor a bucket holds a cluster.
+	RefuseNew error
 	// Within bounds all but the backups, whose time grows with the cluster; 0: no bound.
 	Within time.Duration
 }
@@ -196,6 +198,9 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 	}
 	m.Agreement = agreed
 	if m.ID == "" {
+		if i.RefuseNew != nil {
+			return m, i.RefuseNew
+		}
 		if i.Name == "" {
 			return m, errors.New("the metastore holds no cluster, and a new one needs a name: give --name")
 		}

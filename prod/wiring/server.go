@@ -33,7 +33,9 @@ type Server struct {
 	// is empty when the process starts: they were given for that loss. The restore also ignores those with which a
 	// server has served before.
 	Options daemon.RestoreOptions
-	Log     *slog.Logger
+	// RefuseNew, unless it is nil, is why the server may not create a cluster.
+	RefuseNew error
+	Log       *slog.Logger
 
 	// CheckFiles refuses a file that Serve could not use. It is called before each attempt; nil: there is none.
 	CheckFiles func() error

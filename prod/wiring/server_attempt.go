@@ -95,7 +95,8 @@ func (a *attempt) prepare(ctx context.Context) (d start.Decision, err error) {
 func (a *attempt) database() Database { return a.Meta.(Database) } // See Server.Shared.
 
 func (a *attempt) init(ctx context.Context) (format.Membership, error) {
-	return daemon.Init(ctx, a.Config, daemon.InitOptions{Name: cmp.Or(a.cluster.Name, a.Buckets[core.Standard][0]), Within: initWithin})
+	name := cmp.Or(a.cluster.Name, a.Buckets[core.Standard][0])
+	return daemon.Init(ctx, a.Config, daemon.InitOptions{Name: name, RefuseNew: a.RefuseNew, Within: initWithin})
 }
 
 // applySettings gives a restored cluster the server's grace periods and new buckets, as any other start does.

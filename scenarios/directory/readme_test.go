@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"crypto/x509"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/testkit/certtest"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/scenarios/internal/fleet"
@@ -21,6 +23,8 @@ type reader struct {
 	stores *fleet.Fleet
 	token  string
 	load   *fleet.Load
+
+	authority *x509.CertPool
 
 	makeToken, copy, finish, scrub string
 	fresh                          [3]string // starts a new cluster in each setup
@@ -43,26 +47,30 @@ func commandsOf(t *testing.T, file, heading string, count int) (lines []string) 
 }
 
 func newReader(t *testing.T, postgres bool) *reader {
-	setups := commandsOf(t, "README.md", "Run it in production", 5)
+	setups := commandsOf(t, "README.md", "Run it in production", 6)
 	toBucket := commandsOf(t, "docs/serve.md", "Moving to a bucket", 3)
 	toPostgres := commandsOf(t, "docs/servers.md", "Moving to another metastore", 1)
 	const tokens = " --tokens tokens"
 	r := &reader{
-		rig: newRig(t), makeToken: setups[0], copy: toBucket[0], finish: toBucket[2], scrub: setups[4],
+		rig: newRig(t), makeToken: setups[0], copy: toBucket[0], finish: toBucket[2], scrub: setups[5],
 		fresh: [3]string(setups[1:4]), serve: [3]string{setups[1], toBucket[1] + tokens, toPostgres[0] + tokens},
 	}
 	r.stores = fleet.Start(t, r.nova, fleet.Config{NoInit: true, Postgres: postgres, Buckets: []string{"my-streams"}})
 	token, err := r.Command(r.nova, r.args(r.makeToken)...).Output()
 	must(t, err)
 	r.token = strings.TrimSpace(string(token))
+	r.authority = x509.NewCertPool()
+	r.authority.AddCert(certtest.Write(t, r.path("tls.pem"), certtest.Life))
 	return r
 }
 
 func (r *reader) args(line string) []string {
-	args := strings.Fields(strings.NewReplacer("'", "", " --listen :7070", "").Replace(line))
+	args := strings.Fields(strings.NewReplacer("'", "", " --listen :7070", "", " --peer-name nova.example.com", "").Replace(line))
 	for i, arg := range args {
 		if arg == "data" || arg == "tokens" {
 			args[i] = r.path(arg)
+		} else if arg == "tls.crt" || arg == "tls.key" {
+			args[i] = r.path("tls.pem")
 		} else if strings.HasPrefix(arg, "postgres://") {
 			args[i] = r.stores.Postgres.URL()
 		}
@@ -91,7 +99,10 @@ func (r *reader) process(line string) *fleet.Process {
 func (r *reader) step(line string) *fleet.Process {
 	r.t.Helper()
 	p := r.start(r.process(line))
-	c, err := client.New(p.URL, client.Token(r.token))
+	if strings.Contains(line, "--tls-cert") {
+		p.URL = strings.Replace(p.URL, "http://", "https://", 1)
+	}
+	c, err := client.New(p.URL, client.Token(r.token), client.Authorities(r.authority))
 	must(r.t, err)
 	if r.load == nil {
 		r.load = r.NewLoad(c, loadStreams)

@@ -1,14 +1,18 @@
 package soak
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -16,6 +20,7 @@ import (
 
 	"nova/internal/child"
 	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/pgtest"
 	"nova/internal/testkit/poll"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
@@ -29,6 +34,9 @@ type shipped struct {
 	*disaster
 	network *fleet.Network
 	token   string
+	secrets string // the folder with the tokens file, tls.crt and tls.key
+	release string // the commit whose files run, which have no TLS; "": the working tree
+	records uint64 // that serves has appended
 }
 
 // command is what a shipped file starts.
@@ -38,21 +46,53 @@ type command struct {
 }
 
 func newShipped(t *testing.T) *shipped {
+	flags := []string{"--etcd-prefix=other/", "--standard-bucket=other", "--express-bucket=other"}
+	return newShippedOn(t, fleet.Config{InitFlags: flags, Buckets: []string{"other", "my-streams"}})
+}
+
+func newShippedOn(t *testing.T, stores fleet.Config) *shipped {
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		t.Skip("network namespaces need root on Linux")
 	}
 	t.Parallel()
 	nova := novabin.Current(t)
-	flags := []string{"--etcd-prefix=other/", "--standard-bucket=other", "--express-bucket=other"}
-	f := fleet.Start(t, nova, fleet.Config{InitFlags: flags, Buckets: []string{"other", "my-streams"}})
-	s := &shipped{disaster: &disaster{Fleet: f, t: t, nova: nova}, network: f.NewNetwork()}
-	out := s.run(true, "", "token", "admin", "--file", filepath.Join(f.BucketsDir(), "..", "tokens"), "--may", "read,append,manage")
-	s.token = regexp.MustCompile(`(?m)^\S{20,}$`).FindString(out)
+	f := fleet.Start(t, nova, stores)
+	s := &shipped{disaster: &disaster{Fleet: f, t: t, nova: nova}, network: f.NewNetwork(), secrets: t.TempDir()}
+	s.token = strings.TrimSpace(s.shell(`"$0" token admin --file tokens --may read,append,manage`))
+	s.shell(s.certifies("docs/operations/kubernetes.md") + ",DNS:" + clusterName)
 	return s
+}
+
+// clusterName is the name by which the manual's clients call a cluster.
+const clusterName = "nova.example.com"
+
+// certifies returns the command of a page that makes tls.crt and tls.key. It ends with the certificate's names.
+func (s *shipped) certifies(page string) string {
+	found := regexp.MustCompile(`(?m)^(openssl req .*)( -addext \S+)(.*)`).FindStringSubmatch(s.file(page))
+	return found[1] + found[3] + found[2]
+}
+
+// shell runs a command in the folder of the secrets, and returns its standard output. $0 is nova.
+func (s *shipped) shell(line string) string {
+	s.t.Helper()
+	cmd := exec.CommandContext(s.t.Context(), "sh", "-c", line, string(s.nova))
+	cmd.Dir = s.secrets
+	out, err := cmd.Output()
+	s.must(err)
+	return string(out)
+}
+
+func (s *shipped) secret(name string) []byte {
+	text, err := os.ReadFile(filepath.Join(s.secrets, name))
+	s.must(err)
+	return text
 }
 
 func (s *shipped) file(name string) string {
 	text, err := os.ReadFile(filepath.Join("../..", name))
+	if s.release != "" {
+		text, err = exec.CommandContext(s.t.Context(), "git", "show", s.release+":"+name).Output()
+	}
 	s.must(err)
 	return string(text)
 }
@@ -72,7 +112,8 @@ func (s *shipped) settings(name, prefix string) (env []string) {
 func (s *shipped) unit(name, page string) command {
 	name = "deploy/nova-" + name + ".service"
 	args := strings.Fields(regexp.MustCompile(`ExecStart=\S+(.*)`).FindStringSubmatch(s.file(name))[1])
-	if needsTokens := args[0] == "star" || args[0] == "serve"; needsTokens && !strings.Contains(s.file(name), "\nUser=nova\n") {
+	needsTokens := args[0] == "star" || args[0] == "serve" || (args[0] == "auditor" && s.release == "")
+	if needsTokens && !strings.Contains(s.file(name), "\nUser=nova\n") {
 		s.t.Errorf("%s cannot read a tokens file that belongs to the user nova", name)
 	}
 	return command{env: slices.Concat(s.settings(name, "Environment="), s.settings(page, "")), args: args}
@@ -101,22 +142,40 @@ func (s *shipped) pod(name string) (c command) {
 	return c
 }
 
+// compose is a service of a Compose file.
+func (s *shipped) compose(name, service string) command {
+	var file struct {
+		Services map[string]struct {
+			Command     []string
+			Environment map[string]string
+		}
+	}
+	s.must(yaml.Unmarshal([]byte(s.file("deploy/"+name+".yaml")), &file))
+	c := command{env: []string{"NOVA_BUCKET=my-streams"}, args: file.Services[service].Command}
+	for name, value := range file.Services[service].Environment {
+		c.env = append(c.env, name+"="+value)
+	}
+	return c
+}
+
 func (s *shipped) machine() *fleet.Machine {
 	m := s.network.NewMachine(s.nova)
-	tokens, err := os.ReadFile(filepath.Join(s.BucketsDir(), "..", "tokens"))
-	s.must(err)
-	s.must(os.WriteFile(filepath.Join(m.Root, "etc/nova/tokens"), tokens, 0o600))
-	s.must(os.Chown(filepath.Join(m.Root, "etc/nova/tokens"), fleet.User, 0))
+	m.WriteFile("etc/nova/tokens", s.secret("tokens"))
+	for _, folder := range []string{"etc/nova/", "etc/nova-tls/"} {
+		m.WriteFile(folder+"tls.crt", s.secret("tls.crt"))
+		m.WriteFile(folder+"tls.key", s.secret("tls.key"))
+		m.WriteFile(folder+"ca.crt", s.secret("tls.crt"))
+	}
 	return m
 }
 
-// start starts a service, which must still run at the end of the test.
-func (s *shipped) start(m *fleet.Machine, c command) {
+// start starts a service, which must still run when stop is called or the test ends.
+func (s *shipped) start(m *fleet.Machine, c command) (stop func()) {
 	cmd, log := m.Service(c.socket, c.env, c.args...), &strings.Builder{}
 	cmd.Stdout, cmd.Stderr, cmd.Cancel = log, log, nil
 	p, err := child.Start(cmd)
 	s.must(err)
-	s.t.Cleanup(func() {
+	stop = sync.OnceFunc(func() {
 		select {
 		case <-p.Done():
 			s.t.Errorf("nova %s has ended:\n%s", c.args, log)
@@ -124,6 +183,8 @@ func (s *shipped) start(m *fleet.Machine, c command) {
 			p.Kill()
 		}
 	})
+	s.t.Cleanup(stop)
+	return stop
 }
 
 func (s *shipped) finish(m *fleet.Machine, c command) {
@@ -141,24 +202,37 @@ func (s *shipped) awaitStatus(m *fleet.Machine, env []string, says string, flags
 	})
 }
 
+// awaitReady returns how the test reaches a machine's server.
+func (s *shipped) awaitReady(m *fleet.Machine) (url string, _ http.RoundTripper) {
+	s.t.Helper()
+	url = "https://" + m.IP + ":7070"
+	if s.release != "" {
+		url = "http://" + m.IP + ":7070"
+	}
+	trusted := &tls.Config{ServerName: clusterName, RootCAs: x509.NewCertPool()}
+	trusted.RootCAs.AppendCertsFromPEM(s.secret("tls.crt"))
+	direct := &http.Client{Transport: &http.Transport{TLSClientConfig: trusted}, Timeout: 10 * time.Second}
+	poll.Within(2*time.Minute).Until(s.t, url+" is ready", func() bool {
+		answer, err := direct.Get(url + "/readyz")
+		return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
+	})
+	return url, direct.Transport
+}
+
 // serves appends to one stream through each machine in turn. Only one can lead it, so the others forward.
 func (s *shipped) serves(machines ...*fleet.Machine) {
 	s.t.Helper()
-	direct := &http.Client{Transport: &http.Transport{}, Timeout: 10 * time.Second}
-	for i, m := range slices.Concat(machines, machines) {
-		url := "http://" + m.IP + ":7070"
-		poll.Within(time.Minute).Until(s.t, url+" is ready", func() bool {
-			answer, err := direct.Get(url + "/readyz")
-			return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
-		})
-		c, err := client.New(url, client.Token(s.token), client.Over(direct.Transport), client.Patience(fleet.NoRetries))
+	for _, m := range slices.Concat(machines, machines) {
+		url, transport := s.awaitReady(m)
+		c, err := client.New(url, client.Token(s.token), client.Over(transport), client.Patience(fleet.NoRetries))
 		s.must(err)
 		stream := c.Stream(client.DefaultBasin, "shipped")
-		if i == 0 {
+		if s.records == 0 {
 			s.must(stream.Create(s.t.Context(), s2.StreamConfig{}))
 		}
-		_, err = stream.Append(s.t.Context(), client.Batch{Records: []client.Record{client.Text(fmt.Sprint(i))}, Match: client.At(uint64(i))})
+		_, err = stream.Append(s.t.Context(), client.Batch{Records: []client.Record{client.Text(fmt.Sprint(s.records))}, Match: client.At(s.records)})
 		s.must(err)
+		s.records++
 	}
 }
 
@@ -175,7 +249,7 @@ func TestTheShippedFilesRun(t *testing.T) {
 		s.serves(a, b)
 		s.finish(a, s.unit("scrub", "docs/operations/fleet.md"))
 		s.awaitStatus(a, star.env, "HEALTHY")
-		s.start(s.machine(), command{env: append(star.env, "NOVA_URL=http://"+a.IP+":7070"), args: star.args})
+		s.start(s.machine(), command{env: append(star.env, "NOVA_URL=https://"+a.IP+":7070"), args: star.args})
 		s.awaitStatus(a, star.env, "both have the URL")
 	})
 	t.Run("a fleet on Kubernetes", func(t *testing.T) {
@@ -193,22 +267,7 @@ func TestTheShippedFilesRun(t *testing.T) {
 			t.Errorf("the restore says:\n%s", out)
 		}
 	})
-	for name, serve := range map[string]func(*shipped) command{
-		"systemd": func(s *shipped) command {
-			c := s.unit("serve", "docs/operations/install.md")
-			c.socket = regexp.MustCompile(`ListenStream=(.*)`).FindStringSubmatch(s.file("deploy/nova-serve.socket"))[1]
-			return c
-		},
-		"Kubernetes":   func(s *shipped) command { return s.pod("serve") },
-		"a Deployment": func(s *shipped) command { return s.pod("serve-takeover") },
-		"Compose": func(s *shipped) command {
-			var file struct {
-				Services map[string]struct{ Command []string }
-			}
-			s.must(yaml.Unmarshal([]byte(s.file("deploy/compose.yaml")), &file))
-			return command{env: []string{"NOVA_BUCKET=my-streams"}, args: file.Services["nova"].Command}
-		},
-	} {
+	for name, serve := range singleServers {
 		t.Run("serve by "+name, func(t *testing.T) {
 			s := newShipped(t)
 			m := s.machine()
@@ -217,4 +276,59 @@ func TestTheShippedFilesRun(t *testing.T) {
 			s.awaitStatus(m, nil, "HEALTHY", "--data", "/var/lib/nova")
 		})
 	}
+	for name, serve := range serversOnPostgres {
+		t.Run("two servers by "+name, func(t *testing.T) {
+			s := newShippedOnPostgres(t)
+			a, b := s.machineBesidePostgres(), s.machineBesidePostgres()
+			s.start(a, s.onPostgres(serve(s)))
+			s.start(b, s.onPostgres(serve(s)))
+			s.serves(a, b)
+		})
+	}
+}
+
+var singleServers = map[string]func(*shipped) command{
+	"systemd": func(s *shipped) command {
+		c := s.unit("serve", "docs/operations/install.md")
+		c.socket = regexp.MustCompile(`ListenStream=(.*)`).FindStringSubmatch(s.file("deploy/nova-serve.socket"))[1]
+		return c
+	},
+	"Kubernetes":   func(s *shipped) command { return s.pod("serve") },
+	"a Deployment": func(s *shipped) command { return s.pod("serve-takeover") },
+	"Compose":      func(s *shipped) command { return s.compose("compose", "nova") },
+}
+
+var serversOnPostgres = map[string]func(*shipped) command{
+	"Kubernetes": func(s *shipped) command {
+		c := s.pod("serve-postgres")
+		c.env = append(c.env, "NOVA_POSTGRES=postgres://nova@db/nova")
+		return c
+	},
+	"Compose": func(s *shipped) command { return s.compose("compose-postgres", "nova-1") },
+}
+
+// newShippedOnPostgres has a database with TLS, whose authority the machines do not know.
+func newShippedOnPostgres(t *testing.T) *shipped {
+	s := newShippedOn(t, fleet.Config{NoInit: true, Postgres: true, Buckets: []string{"my-streams"}})
+	s.shell("openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=db -out server.crt -keyout server.key")
+	for _, name := range []string{"server.crt", "server.key"} {
+		s.Postgres.WriteFile("data/"+name, string(s.secret(name)))
+	}
+	s.Postgres.Set("ssl", "on")
+	return s
+}
+
+// machineBesidePostgres knows the database by the names that the manual and Compose give it.
+func (s *shipped) machineBesidePostgres() *fleet.Machine {
+	m := s.machine()
+	host, _, _ := strings.Cut(s.network.Postgres, ":")
+	m.WriteFile("etc/hosts", []byte(host+" db postgres\n"))
+	return m
+}
+
+// onPostgres adds the database's port and password.
+func (s *shipped) onPostgres(c command) command {
+	_, port, _ := strings.Cut(s.network.Postgres, ":")
+	c.env = append(c.env, "PGPORT="+port, "NOVA_POSTGRES_PASSWORD="+pgtest.Password)
+	return c
 }

@@ -94,7 +94,7 @@ func TestARestartDropsNoRecord(t *testing.T) {
 		stream, err = after.Open(ctx, at, front.ToRead)
 		must(t, err)
 		records := 0
-		_, _, err = stream.Read(ctx, 0, func(s2.SequencedRecord) bool { records++; return true })
+		_, _, err = stream.Read(ctx, 0, func(s2.RawRecord) bool { records++; return true })
 		if err != nil || records != 100 || !strings.Contains(log, `keeps="--max-age 365d" set="nova stream set -b some-basin --max-age 5s s"`) {
 			t.Errorf("%d records are left: %v\n%s", records, err, log)
 		}

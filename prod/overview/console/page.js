@@ -2,10 +2,19 @@
 const byId = id => document.getElementById(id);
 const lookEvery = 5000; // milliseconds
 
+// tabStorage keeps the token across reloads of this tab. It is null if the browser forbids that.
+const tabStorage = (() => { try { return sessionStorage; } catch { return null; } })();
+let token = tabStorage?.getItem("console token") ?? "";
+
+// Locked is the error of a part that the process gives only to an administrator.
+class Locked extends Error {}
+
 // fetchPart asks the process that served the page for a part of it.
 async function fetchPart(path, fields) {
-  const response = await fetch(path + "?" + new URLSearchParams(fields), { signal: AbortSignal.timeout(40000) });
+  const headers = token ? { Authorization: "Bearer " + token } : {};
+  const response = await fetch(path + "?" + new URLSearchParams(fields), { headers, signal: AbortSignal.timeout(40000) });
   const text = await response.text();
+  if (response.headers.has("WWW-Authenticate")) throw new Locked(text);
   if (!response.ok) throw new Error(text);
   const holder = document.createElement("template");
   holder.innerHTML = text;
@@ -20,13 +29,23 @@ async function showStatus() {
       if (!old.isEqualNode(section)) old.replaceWith(section);
     }
     document.body.className = "";
-  } catch {
+  } catch (problem) {
+    if (problem instanceof Locked) return askForToken(problem.message);
     document.body.className = "silent";
     const health = byId("health");
     health.className = "no-answer";
     health.querySelector("h1").lastChild.textContent = "This process does not answer";
   }
   document.title = byId("health").querySelector("h1").textContent + " · Nova";
+}
+
+// askForToken hides all else. It takes no token that would cross a network in plain text.
+function askForToken(why) {
+  document.body.className = "locked";
+  document.title = "Nova";
+  byId("token").disabled = !isSecureContext;
+  byId("refusal").textContent = isSecureContext ? why :
+    "The console needs a token, which this address would get in plain text. Open it at localhost, through ssh -L or kubectl port-forward, or behind a proxy with TLS.";
 }
 
 async function showStreams() {
@@ -83,14 +102,24 @@ document.forms[0].addEventListener("submit", event => {
   const hash = "#" + encodeURIComponent(event.target.what.value.trim());
   if (location.hash === hash) showWhy(); else location.hash = hash;
 });
+byId("token").form.addEventListener("submit", event => {
+  event.preventDefault();
+  token = byId("token").value.trim().replace(/^Bearer /, "");
+  tabStorage?.setItem("console token", token);
+  event.target.reset();
+  showAll();
+  showWhy();
+});
 byId("begin").addEventListener("input", showStreams);
 addEventListener("hashchange", () => { showWhy(); byId("ask").scrollIntoView({ block: "nearest" }); });
 addEventListener("resize", drawLives);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", drawLives);
 
+const showAll = () => Promise.all([showStatus(), showStreams(), showBasins()]);
+
 async function watch() {
   for (;;) {
-    if (!document.hidden) await Promise.all([showStatus(), showStreams(), showBasins()]);
+    if (!document.hidden) await showAll();
     await new Promise(done => setTimeout(done, lookEvery));
   }
 }

@@ -16,7 +16,7 @@ import (
 
 // Network is a private network between the test and its machines. It needs root on Linux.
 type Network struct {
-	Etcd, S3 string // the fleet's stores, as machines reach them
+	Etcd, S3, Postgres string // the fleet's stores, as machines reach them
 
 	fleet          *Fleet
 	bridge, subnet string
@@ -49,7 +49,12 @@ func (f *Fleet) NewNetwork() *Network {
 	f.tb.Cleanup(func() { f.ip("link del BRIDGE", "BRIDGE", n.bridge) })
 	f.ip("addr add IP/24 dev BRIDGE", "BRIDGE", n.bridge, "IP", n.subnet+"1")
 	f.ip("link set BRIDGE up", "BRIDGE", n.bridge)
-	n.Etcd, n.S3 = n.relay(f.Etcd.Endpoints()[0]), n.relay(f.s3.URL)
+	n.S3 = "http://" + n.relay(f.s3.URL)
+	if f.Postgres != nil {
+		n.Postgres = n.relay(f.Postgres.Addr())
+	} else {
+		n.Etcd = "http://" + n.relay(f.Etcd.Endpoints()[0])
+	}
 	return n
 }
 
@@ -66,7 +71,7 @@ func (f *Fleet) addBridge() int {
 	return 0
 }
 
-// relay makes a server on loopback reachable over the bridge.
+// relay makes a server on loopback reachable over the bridge, and returns its address there.
 func (n *Network) relay(url string) string {
 	l, err := net.Listen("tcp", n.subnet+"1:0")
 	must(n.fleet.tb, err)
@@ -85,7 +90,7 @@ func (n *Network) relay(url string) string {
 			}
 		}
 	}()
-	return "http://" + l.Addr().String()
+	return l.Addr().String()
 }
 
 // NewMachine adds a machine on which a binary is installed.
@@ -107,8 +112,21 @@ func (n *Network) NewMachine(nova novabin.Binary) *Machine {
 			must(f.tb, os.Chown(filepath.Join(m.Root, dir), User, User))
 		}
 	}
-	must(f.tb, exec.Command("install", string(nova), filepath.Join(m.Root, "lib", "binary")).Run())
+	m.Install(nova)
 	return m
+}
+
+// Install replaces the machine's binary.
+func (m *Machine) Install(nova novabin.Binary) {
+	must(m.network.fleet.tb, exec.Command("install", string(nova), filepath.Join(m.Root, "lib", "binary")).Run())
+}
+
+// WriteFile writes a file below Root that only User may read.
+func (m *Machine) WriteFile(name string, text []byte) {
+	tb, path := m.network.fleet.tb, filepath.Join(m.Root, name)
+	must(tb, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(tb, os.WriteFile(path, text, 0o600))
+	must(tb, os.Chown(path, User, 0))
 }
 
 // Command prepares a nova command that has only the given environment, and the stores' credentials.
