@@ -29,9 +29,11 @@ func TestAClusterWhoseBucketGetsVersioningGoesOn(t *testing.T) {
 			return asks
 		})))
 		time.Sleep(16 * time.Minute)
-		c.says(true, "note: bucket "+homeBucket+": versioning is on", "status")
-		auditor.awaitMetric("nova_unsafe_buckets", 0)
-		c.must(c.checkBucket())
+		c.says(false, "bucket "+homeBucket+" is unsafe: versioning is on", "status")
+		auditor.awaitMetric("nova_unsafe_buckets", 1)
+		if err := c.checkBucket(); err == nil || !strings.Contains(err.Error(), "versioning is on") {
+			c.Errorf("the check says %v", err)
+		}
 		c.says(true, "", "backup now")
 		c.must(c.copyToSecond())
 		auditor.kill()

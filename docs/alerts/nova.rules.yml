@@ -134,7 +134,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "A bucket would delete records, prevent deletes, or fail the next start"
+          summary: "A bucket would delete records, keep deleted ones, or fail the next start"
           runbook: docs/alerts/NovaBucketUnsafe.md
       - alert: NovaCredentials
         expr: nova_credential_problems > 0 or nova_unusable_files > 0

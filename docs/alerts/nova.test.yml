@@ -210,7 +210,7 @@ tests:
         alertname: NovaBucketUnsafe
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: "A bucket would delete records, prevent deletes, or fail the next start", runbook: docs/alerts/NovaBucketUnsafe.md}
+            exp_annotations: {summary: "A bucket would delete records, keep deleted ones, or fail the next start", runbook: docs/alerts/NovaBucketUnsafe.md}
       - {eval_time: 9m, alertname: NovaBucketUnsafe}
   # A certificate nears its expiry, and is replaced.
   - interval: 1m

@@ -71,10 +71,16 @@ type Settings struct {
 	Costly   []string
 	Unseen   []string // what could not be checked
 
+	Denied string // unless empty: the store has refused to show its lifecycle rules
+	Expiry string // unless empty: the store has given a new object a date of expiry, and Expiring does not say why
+
+	Versioned   bool // deleted objects may remain as old versions, at least for a while
+	Suspended   bool // so Versions is only about objects that exist already
 	RulesUnseen bool // so Versions stays, even after its remedy
 
 	DangersUnread  bool // so Expiring and Unsafe say nothing
-	VersionsUnread bool // so Versions says nothing
+	VersionsUnread bool // so Versions and Versioned say nothing
+	ExpiryUnread   bool // no object was written, so Expiry says nothing
 }
 
 // Write is a whole object.

@@ -82,7 +82,7 @@ func (c *Cluster) recheck(ctx context.Context, s *s3store.Store) error {
 	return once()
 }
 
-// reportBucket puts a bucket's dangers into the log, the status and a metric. A cost is only a note.
+// reportBucket puts a bucket's dangers into the log, the status and a metric.
 func (c *Cluster) reportBucket(bucket string, v s3store.Verdict, unfit error) {
 	if unfit != nil {
 		v.Dangers = append(v.Dangers, "no process would start on it: "+unfit.Error())
@@ -91,5 +91,17 @@ func (c *Cluster) reportBucket(bucket string, v s3store.Verdict, unfit error) {
 	for _, danger := range v.Dangers {
 		c.Log.Error("a bucket is unsafe", "bucket", bucket, "why", danger)
 	}
-	c.files.SetNote("bucket "+bucket, v.Cost)
+}
+
+// versionedStores is usage.Report.Versioned.
+func (c *Cluster) versionedStores() map[core.Store]bool {
+	all := map[core.Store]bool{}
+	for name, objects := range c.objects {
+		if s, ok := directStore(objects).(*s3store.Store); ok {
+			if versioned, known := s.Versioned(); known {
+				all[name] = versioned
+			}
+		}
+	}
+	return all
 }

@@ -21,12 +21,13 @@ import (
 )
 
 // Administrators change a bucket under a running cluster. Within the hour its reports have all that the next start
-// refuses, and nothing that it accepts but for a rule that the flag allows. Versioning is a note, and stops nothing.
+// refuses, and nothing that it accepts but for a rule that the flag allows. Versioning is a problem too, and stops nothing.
 //
 // Spec B7.
 func TestSeedsOfBucketSettings(t *testing.T) {
+	coverage := steptest.Cover(t, "versioning is turned on later", "a rule is added later", "a hidden rule is added later")
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
-		s := &settingsSeed{clusterSeed: newClusterSeed(c, "a/x", "ab/ab")}
+		s := &settingsSeed{clusterSeed: newClusterSeed(c, "a/x", "ab/ab"), coverage: coverage}
 		s.config.S3.Cloud = administeredCloud{s.config.S3.Cloud, s}
 		s.config.S3.AllowVersioning, s.config.S3.AllowUnsafeLifecycle = s.oneIn(4, "allow versioning"), s.oneIn(3, "allow rules")
 		s.config.Unprobed = false
@@ -56,6 +57,9 @@ type settingsSeed struct {
 	state   bucketState
 	seen    bucketState // when the settings could last be read
 	watched *Cluster
+
+	administered bool // the running cluster's bucket has changed
+	coverage     *steptest.Coverage
 }
 
 type administeredCloud struct {
@@ -76,15 +80,23 @@ func (c administeredCloud) Bucket(name string) provider.Bucket {
 	return administeredBucket{c.Cloud.Bucket(name), c.seed}
 }
 
-func (c administeredCloud) Inspect(_ context.Context, _ provider.Sender, bucket string, _ []string, _ string) (found provider.Settings, _ error) {
+func (c administeredCloud) Inspect(_ context.Context, _ provider.Sender, bucket string, _ []string, scratch string) (found provider.Settings, _ error) {
 	c.seed.Lock()
 	defer c.seed.Unlock()
 	state := c.seed.state
-	if bucket != "a" || state.hidden {
-		return provider.Settings{DangersUnread: state.hidden, VersionsUnread: state.hidden}, nil
+	if bucket != "a" {
+		return found, nil
+	}
+	found.ExpiryUnread = scratch == ""
+	if state.expiring && state.hidden && !found.ExpiryUnread {
+		found.Expiry = "an expiry"
+	}
+	if state.hidden {
+		found.Denied, found.DangersUnread, found.VersionsUnread = "allow it", true, true
+		return found, nil
 	}
 	if state.versioned {
-		found.Versions = "versioning is on"
+		found.Versioned, found.Versions = true, "versioning is on"
 	}
 	found.Expiring, found.Unsafe = thatApply(map[string]bool{"a rule": state.expiring}), thatApply(map[string]bool{"a lock": state.locked})
 	return found, nil
@@ -120,10 +132,14 @@ func (s *settingsSeed) refusals() []string {
 	})
 }
 
-// beginToUse creates the cluster. That refuses versioning too, and leaves the bucket empty.
+// beginToUse creates the cluster. That refuses versioning and hidden rules too, and leaves the bucket empty.
 func (s *settingsSeed) beginToUse() {
 	s.set(bucketState{versioned: s.oneIn(3, "versioned at first"), expiring: s.oneIn(5, "a rule at first")})
 	causes := append(s.refusals(), thatApply(map[string]bool{"versioning is on": s.state.versioned && !s.config.S3.AllowVersioning})...)
+	if causes == nil && !s.config.S3.AllowUnsafeLifecycle && s.oneIn(4, "hidden at first") {
+		s.set(bucketState{hidden: true})
+		causes = []string{"--s3-allow-unsafe-lifecycle"}
+	}
 	if causes != nil {
 		s.once(func(ctx context.Context) error { return s.refusal(s.create(ctx), causes...) })
 		s.expect(len(s.buckets["a"].Objects) == 0, "a refused bucket has %v", s.buckets["a"].Objects)
@@ -157,6 +173,7 @@ func (s *settingsSeed) administer() {
 	}
 	state.flaky = !s.state.overwrites && s.oneIn(3, "flaky")
 	wasUnfit := s.state.overwrites
+	s.administered = true
 	s.set(state)
 	for range 5 {
 		time.Sleep(12*time.Minute - reportTakes)
@@ -189,13 +206,17 @@ func (s *settingsSeed) report() (problems, notes string) {
 }
 
 func (s *settingsSeed) checkReports() {
-	problems, notes := s.report()
-	want := map[string]bool{"a rule": s.seen.expiring, "a lock": s.seen.locked, "create-once": s.state.overwrites, "versioning": false}
+	problems, _ := s.report()
+	keepsVersions := s.seen.versioned && !s.config.S3.AllowVersioning
+	want := map[string]bool{"a rule": s.seen.expiring, "a lock": s.seen.locked, "create-once": s.state.overwrites, "versioning": keepsVersions}
+	hiddenExpiry := s.state.hidden && s.state.expiring
+	s.expect(strings.Contains(problems, "an expiry") == hiddenExpiry, "a hidden rule should be a problem: %t; there are %s", hiddenExpiry, problems)
+	s.coverage.Event(s.Case, "versioning is turned on later", keepsVersions && s.administered)
+	s.coverage.Event(s.Case, "a rule is added later", s.seen.expiring && s.administered)
+	s.coverage.Event(s.Case, "a hidden rule is added later", hiddenExpiry)
 	for _, words := range []string{"a rule", "a lock", "create-once", "versioning"} {
 		s.expect(strings.Contains(problems, words) == want[words], "%q should be a problem: %t; there are %s", words, want[words], problems)
 	}
-	isNoted := s.seen.versioned && !s.config.S3.AllowVersioning
-	s.expect(strings.Contains(notes, "bucket a: versioning is on") == isNoted, "versioning should be noted: %t; the notes are %s", isNoted, notes)
 }
 
 // checkedTable is a database that finds problems of its own.

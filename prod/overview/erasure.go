@@ -107,7 +107,7 @@ type deadRecords struct {
 }
 
 // tellRemains says until when bytes of dead records may remain. It returns that in words, or "" if no row
-// watches an object that may have them.
+// watches an object that may have them, and no bucket keeps old versions.
 func (o *Overview) tellRemains(ctx context.Context, e *Explanation, dead deadRecords) (string, error) {
 	all, err := o.readOutlook(ctx)
 	if err != nil {
@@ -127,13 +127,23 @@ func (o *Overview) tellRemains(ctx context.Context, e *Explanation, dead deadRec
 	if err := o.remainsInSlots(ctx, all, dead.writtenBy, note); err != nil {
 		return "", err
 	}
-	if err := o.remainsInObjects(ctx, all, dead.isIn, note); err != nil || last.At == 0 {
+	if err := o.remainsInObjects(ctx, all, dead.isIn, note); err != nil {
 		return "", err
+	}
+	versions, err := o.oldVersions(ctx)
+	switch {
+	case err != nil, last.At == 0 && versions == "":
+		return "", err
+	case last.At == 0:
+		e.tell(0, "none of the cluster's objects has those bytes. Nova deletes no version: the bucket's lifecycle rule must expire them")
+		return "bytes may remain " + versions, nil
+	case versions != "":
+		versions = ", and then " + versions
 	}
 	last.Stalled, last.Delays = stalled || len(all.Stalls) > 0, slices.Concat(last.Delays, all.Stalls)
 	e.tell(last.At, "the last slot or object that may have those bytes is deleted")
 	o.tellDelays(e, all, last)
-	return "bytes may remain " + last.Until(), nil
+	return "bytes may remain " + last.Until() + versions, nil
 }
 
 // remainsInObjects estimates the end of each such settled object that a marker watches.

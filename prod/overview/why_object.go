@@ -35,8 +35,7 @@ func (o *Overview) whySlot(ctx context.Context, star string, epoch, slot uint64)
 		if err := o.tellDeletion(ctx, &e, key); err != nil {
 			return e, err
 		}
-		e.State = "gone: there is no such chain (any more)"
-		return e, nil
+		return e, o.tellAbsent(ctx, &e, "gone: there is no such chain (any more)")
 	case slot < c.trim.Trimmed:
 		e.is("deleted")
 		e.tell(0, "all slots of this chain below %d are deleted", c.trim.Trimmed)
@@ -300,7 +299,9 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 			return e, err
 		}
 		if e.State == "" {
-			e.State = "gone, or it never was: nothing watches it"
+			if err := o.tellAbsent(ctx, &e, "gone, or it never was: nothing watches it"); err != nil {
+				return e, err
+			}
 		}
 	}
 	o.tellStanding(ctx, &e, core.Obj{Store: store, Key: k.Key()})

@@ -200,8 +200,8 @@ func TestProbeSeesVersionsInTheAnswerToAPut(t *testing.T) {
 }
 
 // Spec B8: A bucket is refused whose lifecycle rules expire live objects, or on S3 archive them,
-// unless `--s3-allow-unsafe-lifecycle` is given. Unreadable rules are only logged, and Azure's are
-// never read
+// unless `--s3-allow-unsafe-lifecycle` is given. A new cluster also refuses rules that it may not read.
+// Azure's are never read
 func TestProbeReadsLifecycleRules(t *testing.T) {
 	tier.Long(t)
 	a := newAWS(t)

@@ -197,6 +197,7 @@ type findings struct {
 	copiesDamaged bool   // the answer in the bucket
 
 	firstKey, firstVersion string   // of the first PUT; the key is complete
+	firstExpiry            string   // its header x-amz-expiration
 	once                   core.Obj // holds probeBody
 
 	versioning types.BucketVersioningStatus // "": never on, or hidden

@@ -27,7 +27,7 @@ func (p *probe) firstPlainPut() error {
 	return p.s.putText(p.ctx, p.s.http, p.firstKey, probeBody, false)
 }
 
-// firstPut notes the version that S3 gives the object.
+// firstPut notes the version and the date of expiry that S3 gives the object.
 func (p *probe) firstPut() error {
 	in := p.s.e.putInput(p.s.bucket, p.firstKey, strings.NewReader(probeBody))
 	in.IfNoneMatch = stringPointer("*") // A policy may demand it.
@@ -35,7 +35,7 @@ func (p *probe) firstPut() error {
 	if err != nil {
 		return err
 	}
-	p.firstVersion = aws.ToString(put.VersionId)
+	p.firstVersion, p.firstExpiry = aws.ToString(put.VersionId), aws.ToString(put.Expiration)
 	if p.thorough {
 		p.warnOfClass()
 	}
@@ -95,6 +95,12 @@ func (p *probe) inspectS3(string) (found provider.Settings, err error) {
 	known := err == nil || faultOf(core.KList, err).noRules()
 	p.rememberRules(known)
 	found.Versions = p.keptVersions()
+	found.Versioned, found.Suspended = p.versioning != "", p.versioning == types.BucketVersioningStatusSuspended
+	found.ExpiryUnread = onlyReads
+	if found.Expiring == nil && strings.Contains(p.firstExpiry, "expiry-date") { // A directory bucket says NotImplemented.
+		found.Expiry = fmt.Sprintf("a lifecycle rule expires objects, and would take live data (the store has answered a write with %.200s): "+
+			"remove the rule, or limit it to a prefix that is not Nova's", p.firstExpiry)
+	}
 	if known {
 		return found, nil
 	}
@@ -105,23 +111,24 @@ func (p *probe) inspectS3(string) (found provider.Settings, err error) {
 	}
 	found.DangersUnread = true
 	found.VersionsUnread = found.VersionsUnread || unanswered
+	advice := "make sure that there is none"
+	if f.Status == http.StatusForbidden {
+		found.Denied = p.howToShowRules()
+		advice = found.Denied + ", or " + advice + ". A new cluster is refused without " + allowRulesFlag
+	}
 	if !p.quiet {
-		p.s.e.log.Warn("cannot check whether a lifecycle rule expires objects of this bucket: "+p.adviceForRules(f),
+		p.s.e.log.Warn("cannot check whether a lifecycle rule expires objects of this bucket: "+advice,
 			"store", string(p.s.name), "bucket", p.s.bucket, "err", f)
 	}
 	return found, nil
 }
 
-// adviceForRules says what to do about lifecycle rules that could not be read.
-func (p *probe) adviceForRules(f *Fault) string {
-	const byHand = "make sure that there is none"
-	switch {
-	case f.Status != http.StatusForbidden:
-		return byHand
-	case strings.Contains(p.s.e.url, ".r2.cloudflarestorage.com"):
-		return "R2 does not show the rules to a token for single buckets, so " + byHand
+// howToShowRules says what to do about a 403 for the lifecycle rules.
+func (p *probe) howToShowRules() string {
+	if strings.Contains(p.s.e.url, ".r2.cloudflarestorage.com") {
+		return "use a token for the whole account (R2 does not show the rules to a token for single buckets)"
 	}
-	return "allow s3:GetLifecycleConfiguration (s3express: for a directory bucket), or " + byHand
+	return "allow s3:GetLifecycleConfiguration (s3express: for a directory bucket)"
 }
 
 // noRules reports whether the answer is that of a bucket without lifecycle rules, or of a server without any.

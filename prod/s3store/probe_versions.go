@@ -37,7 +37,9 @@ func (p *probe) readVersioning() bool {
 // versions finds out whether the bucket keeps what is deleted. A policy may hide the bucket's state,
 // but not the delete marker. A version id alone proves nothing: R2 sends one and keeps no versions.
 func (p *probe) versions() error {
-	p.readVersioning()
+	if last := p.s.versioning.Load(); !p.readVersioning() && last != nil && last.versioned {
+		p.versioning = types.BucketVersioningStatusSuspended // S3 cannot turn it off.
+	}
 	if p.versioning == types.BucketVersioningStatusEnabled || p.firstVersion == "" || p.firstVersion == "null" {
 		return nil
 	}
@@ -59,11 +61,15 @@ func (p *probe) versions() error {
 // keptVersions returns provider.Settings.Versions.
 func (p *probe) keptVersions() string {
 	folder := p.folderWithout(expiresVersions)
-	if p.versioning != types.BucketVersioningStatusEnabled || folder == "" {
+	if p.versioning == "" || folder == "" {
 		return ""
 	}
-	return fmt.Sprintf("versioning is on, and no lifecycle rule is seen that expires the noncurrent versions under %q, so deleted records are never erased, and stay billed: "+
-		"add one with NoncurrentVersionExpiration, without NewerNoncurrentVersions and filtered by prefix only", folder)
+	state, records := "on", "deleted records"
+	if p.versioning == types.BucketVersioningStatusSuspended {
+		state, records = "suspended", "records from the time when it was on"
+	}
+	return fmt.Sprintf("versioning is %s, and no lifecycle rule is seen that expires the noncurrent versions under %q, so %s are never erased, and stay billed: "+
+		"add one with NoncurrentVersionExpiration, without NewerNoncurrentVersions and filtered by prefix only", state, folder, records)
 }
 
 // warnOfMarkers says so if delete markers pile up.

@@ -102,6 +102,8 @@ func TestProbeOfProviders(t *testing.T) {
 			return false
 		}
 	}
+	const ofVersions = "<Rule><Status>Enabled</Status><NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration></Rule>"
+	const ofMarkers = "<Rule><Status>Enabled</Status><Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration></Rule>"
 	var uploads atomic.Int32
 	for name, c := range map[string]struct {
 		config       s3store.Config
@@ -132,10 +134,10 @@ func TestProbeOfProviders(t *testing.T) {
 		"a policy that demands the condition": {quirk: refusing(403, "AccessDenied", func(r *http.Request) bool {
 			return r.Method == http.MethodPut && !r.URL.Query().Has("uploadId") && r.Header.Get("If-None-Match") == ""
 		})},
-		"no multipart uploads": {fails: "--s3-single-put", quirk: withoutUploads},
-		"suspended versioning": {warns: "ExpiredObjectDeleteMarker", quirk: suspended("")},
-		"suspended versioning with a rule": {quirk: suspended(
-			"<Rule><Status>Enabled</Status><Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration></Rule>")},
+		"no multipart uploads":                     {fails: "--s3-single-put", quirk: withoutUploads},
+		"suspended versioning":                     {warns: "ExpiredObjectDeleteMarker", quirk: suspended(ofVersions)},
+		"suspended versioning whose versions stay": {warns: "versioning is suspended", quirk: suspended(ofMarkers)},
+		"suspended versioning with both rules":     {quirk: suspended(ofVersions + ofMarkers)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, log := provider(t, c.config, c.quirk)

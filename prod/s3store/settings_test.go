@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"nova/core/format"
 	"nova/internal/testkit/tier"
 	"nova/prod/s3store"
 )
@@ -22,6 +23,41 @@ func changing(t *testing.T, c s3store.Config) (_ *s3store.Store, _ *lines, set f
 		return q != nil && *q != nil && (*q)(w, r)
 	})
 	return s, log, func(q quirk) { current.Store(&q) }
+}
+
+// says reports whether one of a verdict's dangers has some words.
+func says(v s3store.Verdict, words string) bool {
+	return strings.Contains(strings.Join(v.Dangers, "; "), words)
+}
+
+// Spec B8.
+func TestOnlyANewClusterRefusesHiddenRules(t *testing.T) {
+	for _, allowed := range []bool{false, true} {
+		s, _ := provider(t, s3store.Config{AllowUnsafeLifecycle: allowed, SinglePut: true}, refusing(403, "AccessDenied", ofRules))
+		err := s.CheckNew(t.Context(), format.Cluster{ID: s3store.NewID()})
+		namesRemedies := strings.Contains(fmt.Sprint(err), "s3:GetLifecycleConfiguration") && strings.Contains(fmt.Sprint(err), "--s3-allow-unsafe-lifecycle")
+		if (err == nil) != allowed || namesRemedies == allowed {
+			t.Errorf("a new cluster with the flag %t: %v", allowed, err)
+		}
+		_, err = s.Probe(t.Context())
+		must(t, err)
+	}
+}
+
+func TestTheAnswerToAPutShowsAnExpiry(t *testing.T) {
+	for header, expires := range map[string]bool{`expiry-date="Sun, 23 Dec 2040 00:00:00 GMT", rule-id="old"`: true, "NotImplemented": false} {
+		s, _ := provider(t, s3store.Config{SinglePut: true}, func(w http.ResponseWriter, r *http.Request) bool {
+			w.Header().Set("X-Amz-Expiration", header)
+			return refusing(403, "AccessDenied", ofRules)(w, r)
+		})
+		_, err := s.Probe(t.Context())
+		must(t, err)
+		_, err = s.Dangers(t.Context()) // It writes nothing, and must not forget the answer.
+		must(t, err)
+		if v := s.Verdict(); says(v, "expires objects") != expires {
+			t.Errorf("with the header %s: %+v", header, v)
+		}
+	}
 }
 
 func TestUnreadableSettingsKeepTheLastVerdict(t *testing.T) {
@@ -44,7 +80,7 @@ func TestUnreadableSettingsKeepTheLastVerdict(t *testing.T) {
 		set(step.quirk)
 		dangers, err := s.Dangers(t.Context())
 		v := s.Verdict()
-		if (err != nil) != step.fails || (len(v.Dangers) > 0) != step.unsafe || (v.Cost != "") != step.unsafe {
+		if (err != nil) != step.fails || says(v, "expires objects") != step.unsafe || says(v, "versioning is on") != step.unsafe {
 			t.Errorf("after %s: %+v, %v", step.name, v, err)
 		}
 		if err == nil && len(dangers) != len(v.Dangers) {
@@ -72,7 +108,7 @@ func TestOnlyADefiniteAnswerMeansNoRules(t *testing.T) {
 			return refusing(c.status, c.code, ofRules)(w, r) || versioned("", nil)(w, r)
 		})
 		_, err = s.Dangers(t.Context())
-		if v := s.Verdict(); (len(v.Dangers) == 0) != c.none || (v.Cost != "") != c.none {
+		if v := s.Verdict(); says(v, "expires objects") == c.none || says(v, "versioning is on") != c.none {
 			t.Errorf("after %d %s: %+v, %v", c.status, c.code, v, err)
 		}
 	}
@@ -124,7 +160,7 @@ func TestAnAllowedRuleIsStillADanger(t *testing.T) {
 	s, log := provider(t, s3store.Config{AllowUnsafeLifecycle: true}, versioned(expiringRule, nil))
 	_, err := s.Probe(t.Context())
 	must(t, err)
-	if dangers := s.Verdict().Dangers; len(dangers) != 1 || log.saying("expires objects") != 1 {
+	if dangers := s.Verdict().Dangers; len(dangers) != 2 || log.saying("expires objects") != 1 {
 		t.Errorf("the dangers are %q, and %d are logged", dangers, log.saying("expires objects"))
 	}
 }
@@ -149,7 +185,7 @@ func TestRecheckFindsWhatAStartWouldRefuse(t *testing.T) {
 	}
 	set(versioned(expiringRule, nil))
 	must(t, s.Recheck(t.Context()))
-	if v := s.Verdict(); len(v.Dangers) != 1 || v.Cost == "" || log.saying("level=") > 0 {
+	if v := s.Verdict(); len(v.Dangers) != 2 || log.saying("level=") > 0 {
 		t.Errorf("the verdict is %+v, and %d lines are logged", v, log.saying("level="))
 	}
 }

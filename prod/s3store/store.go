@@ -36,8 +36,9 @@ type Store struct {
 	partsRefused flag            // that was logged
 	markersBlock flag            // a delete marker fails a conditional create
 
-	settings atomic.Pointer[provider.Settings]      // as they were last seen; nil: never
-	rules    atomic.Pointer[[]*types.LifecycleRule] // as last read
+	settings   atomic.Pointer[provider.Settings]      // as they were last seen; nil: never
+	rules      atomic.Pointer[[]*types.LifecycleRule] // as last read
+	versioning atomic.Pointer[seenVersioning]         // as last seen; nil: never
 }
 
 var _ exec.ObjectStore = (*Store)(nil)

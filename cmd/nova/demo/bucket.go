@@ -44,6 +44,7 @@ func newFolder(b *Bucket) (*folder, error) {
 	}
 	f := &folder{name: s3store.DemoFolder + strings.ToLower(rand.Text()[:16]), config: b.S3}
 	f.config.Prefix = root + f.name
+	f.config.AllowUnsafeLifecycle = true // The folder is gone before a lifecycle rule can act.
 	endpoint, err := s3store.Connect(f.config)
 	if err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 	if written.Get("X-Ms-Version-Id") != "" {
 		found.Versions = "blob versioning is on, so deleted records are not erased, and stay billed, until a lifecycle policy deletes previous versions, " +
 			"and Nova cannot see such policies: add one for this container"
-		found.RulesUnseen = true
+		found.Versioned, found.RulesUnseen = true, true
 	}
 	properties, _, err := in.call(ctx, via, http.MethodHead, scratch, nil, http.StatusOK)
 	if err != nil {

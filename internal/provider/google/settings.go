@@ -31,6 +31,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 	s, err := get[settings](ctx, c, via, bucketPath(bucket), url.Values{})
 	if provider.Is(err, provider.Refused) {
 		found.Unseen = []string{"cannot check the bucket's lifecycle rules, retention, versioning and soft delete: allow storage.buckets.get, or make sure that no rule deletes objects"}
+		found.Denied = "allow storage.buckets.get"
 		found.DangersUnread, found.VersionsUnread = true, true
 		return found, nil
 	} else if err != nil {
@@ -53,6 +54,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 	if s.DefaultEventBasedHold {
 		found.Unsafe = append(found.Unsafe, "it puts an event-based hold on every object, which prevents deletes: turn the default hold off")
 	}
+	found.Versioned = s.Versioning.Enabled
 	for _, folder := range folders {
 		if s.Versioning.Enabled && !slices.ContainsFunc(s.Lifecycle.Rule, func(r rule) bool { return r.deletesVersions(folder) }) {
 			found.Versions = fmt.Sprintf("versioning is on, and no lifecycle rule deletes the noncurrent versions under %q, so deleted records are never erased, and stay billed: add one with daysSinceNoncurrentTime and without numNewerVersions", folder)

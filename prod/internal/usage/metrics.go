@@ -20,7 +20,7 @@ var (
 	diskFree    = prometheus.NewDesc("nova_disk_free", "Free bytes and inodes on the disk of a server without a bucket; +Inf without a limit", []string{"unit"}, nil)
 	diskReserve = prometheus.NewDesc("nova_disk_reserve", "The value of nova_disk_free below which appends are refused", []string{"unit"}, nil)
 	badFiles    = prometheus.NewDesc("nova_unusable_files", "Files of --tokens and --tls-cert that have changed and cannot be used, so that their previous contents apply", nil, nil)
-	badBuckets  = prometheus.NewDesc("nova_unsafe_buckets", "Buckets whose settings would delete records or prevent deletes, or that no longer pass the checks of a start", nil, nil)
+	badBuckets  = prometheus.NewDesc("nova_unsafe_buckets", "Buckets whose settings would delete records, prevent deletes or keep deleted records for ever, or that no longer pass the checks of a start", nil, nil)
 	credentials = prometheus.NewDesc("nova_credential_problems", "Certificates in use that are invalid or about to expire, credentials that are refused or cannot be renewed, and files or settings of PostgreSQL that would prevent the next start", nil, nil)
 	vacuumHeld  = prometheus.NewDesc("nova_postgres_vacuum_blocked", "1 while an old transaction or a replication slot holds back PostgreSQL's vacuum", nil, nil)
 )

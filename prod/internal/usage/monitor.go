@@ -50,8 +50,9 @@ type Monitor struct {
 	Waits      *waits.Meters // may be nil
 
 	Reader          Reader
-	BackupOvertaken func() bool // see Report
-	MostWaitingRows int64       // the same
+	BackupOvertaken func() bool                // see Report
+	MostWaitingRows int64                      // the same
+	Versioned       func() map[core.Store]bool // the same; may be nil
 
 	mu        sync.Mutex
 	samples   []sample // of the last peakWindow, oldest first
@@ -113,6 +114,9 @@ func (m *Monitor) publish(ctx context.Context, to exec.Metastore, process, unrea
 	host, _ := os.Hostname() // The problem matters more than the place.
 	report.Unreachable, report.Files = unreachable, m.Files.problems(host)
 	report.BackupOvertaken, report.Notes = m.BackupOvertaken(), m.Files.noted("")
+	if m.Versioned != nil {
+		report.Versioned = m.Versioned()
+	}
 	m.Basins.report(&report)
 	if report.Observed == 0 {
 		return nil

@@ -36,6 +36,9 @@ type Report struct {
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
 
+	// Versioned says whether a store may keep deleted objects as old versions. It lacks those of which that is not known.
+	Versioned map[core.Store]bool `json:"versioned,omitempty"`
+
 	MostRows int64 `json:"most_rows,omitempty"`    // see core.Space; 0 if the rows are not in the process's memory
 	Heap     int64 `json:"heap_percent,omitempty"` // see core.Space
 

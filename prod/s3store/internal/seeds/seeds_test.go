@@ -38,7 +38,7 @@ func TestSeedsOfAdapters(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c, coverage)
 		defer s.store.Endpoint().Close()
-		watch := steptest.NewWatch(c, s.store, "requestCounts", "usualLatency", "clock", "Store.single", "Store.noCRC", "Store.settings", "Store.rules", "Habit",
+		watch := steptest.NewWatch(c, s.store, "requestCounts", "usualLatency", "clock", "Store.single", "Store.noCRC", "Store.settings", "Store.rules", "Store.versioning", "Habit",
 			"Credentials.refusal", "Credentials.refusedAgain", "Credentials.pause") // It remembers loads that did not help.
 		c.Steps = 45
 		c.Step("read", 4, s.read)
@@ -352,7 +352,10 @@ func (s *seed) readRules() {
 	s.versioned, s.expiresVersions = s.kind == plainS3 && s.Below("versioned", 3) < 2, s.Below("a rule expires versions", 2) == 1
 	read := func() {
 		_, err := s.store.Dangers(s.Context())
-		if v := s.store.Verdict(); (len(v.Dangers) > 0) != s.expires || (v.Cost != "") != s.isCostly() {
+		v := s.store.Verdict()
+		ofVersions := slices.ContainsFunc(v.Dangers, func(text string) bool { return strings.HasPrefix(text, "versioning") })
+		ofOthers := slices.ContainsFunc(v.Dangers, func(text string) bool { return !strings.HasPrefix(text, "versioning") })
+		if ofOthers != s.expires || ofVersions != s.isCostly() {
 			s.Fatalf("only the bucket's own settings may decide its verdict: it is unsafe: %t, and costly: %t, and has %+v; %v", s.expires, s.isCostly(), v, err)
 		}
 	}
@@ -365,6 +368,9 @@ func (s *seed) readRules() {
 	}
 	s.hits, s.versioned, s.hidesRules = 0, !s.versioned, true // Versioning is then judged by the rules that were last seen.
 	read()
+	if err := s.store.CheckNew(s.Context(), format.Cluster{ID: "new"}); err == nil && !s.config.AllowUnsafeLifecycle {
+		s.Fatalf("a new cluster must refuse rules that it may not read")
+	}
 	s.hidesRules = false
 	err := s.store.CheckNew(s.Context(), format.Cluster{ID: "new"})
 	if unfit := s.isCostly() || (s.expires && !s.config.AllowUnsafeLifecycle); (err != nil) != unfit {
