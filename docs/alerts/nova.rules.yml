@@ -101,6 +101,13 @@ groups:
         annotations:
           summary: "A server with the metastore inside is short of memory: double --memory-mib"
           runbook: docs/alerts/NovaEtcdFilling.md
+      - alert: NovaEtcdFilling
+        expr: nova_disk_free < 1.5 * nova_disk_reserve
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "The disk of a server with --data is nearly full: appends are refused below its reserve"
+          runbook: docs/alerts/NovaEtcdFilling.md
       - alert: NovaEtcdNotCompacted
         expr: max(nova_etcd_uncompacted_seconds) > 3 * 3600
         labels: {severity: ticket}

@@ -212,6 +212,18 @@ tests:
           - exp_labels: {severity: page}
             exp_annotations: {summary: "A bucket would delete records, keep deleted ones, or fail the next start", runbook: docs/alerts/NovaBucketUnsafe.md}
       - {eval_time: 9m, alertname: NovaBucketUnsafe}
+  # A disk fills, and gets room again.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_disk_free{unit="bytes"}', values: "900 140x4 900x2"}
+      - {series: 'nova_disk_reserve{unit="bytes"}', values: "100x8"}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: NovaEtcdFilling
+        exp_alerts:
+          - exp_labels: {severity: page, unit: bytes}
+            exp_annotations: {summary: "The disk of a server with --data is nearly full: appends are refused below its reserve", runbook: docs/alerts/NovaEtcdFilling.md}
+      - {eval_time: 7m, alertname: NovaEtcdFilling}
   # A certificate nears its expiry, and is replaced.
   - interval: 1m
     input_series:

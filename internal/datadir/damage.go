@@ -19,7 +19,11 @@ import (
 )
 
 func aboutRestore(dir string) string {
-	return fmt.Sprintf("move %s away and start with --restore, which rebuilds it from the bucket", EtcdDir(dir))
+	objects := "the bucket"
+	if place, _ := PlaceOfObjects(dir); place == InDirectory {
+		objects = ObjectsDir(dir)
+	}
+	return fmt.Sprintf("move %s away and start with --restore, which rebuilds it from %s", EtcdDir(dir), objects)
 }
 
 // machineFaults say nothing about the contents of a file.

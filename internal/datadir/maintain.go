@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -39,8 +38,8 @@ const (
 	shortenEvery = 30 * time.Second
 	// restFactor times the duration of a round passes before the next.
 	restFactor = 4
-	// diskReserve is left free by a defragmentation. etcd's log grows by files of 64 MiB.
-	diskReserve       = 128 << 20
+	// EtcdDiskReserve is left free by appends and by a defragmentation. etcd's log grows by files of 64 MiB.
+	EtcdDiskReserve   = 128 << 20
 	leastToDefragment = 1 << 20
 )
 
@@ -181,9 +180,9 @@ func (m *maintenance) needsDefragmenting(now time.Time) bool {
 
 func (m *maintenance) defragment(now time.Time) error {
 	file := m.server.Backend()
-	before, need := file.Size(), file.SizeInUse()+diskReserve
-	if free, err := FreeBytes(m.config.Dir); err == nil && free < need {
-		return fmt.Errorf("defragmenting etcd needs %d MiB on the disk of %s, which has %d MiB free: make room there", need>>20, m.config.Dir, free>>20)
+	before, need := file.Size(), file.SizeInUse()+EtcdDiskReserve
+	if free, err := FreeBytes(EtcdDir(m.config.Dir)); err == nil && free < need {
+		return fmt.Errorf("defragmenting etcd needs %d MiB on the disk of %s, which has %d MiB free: make room there", need>>20, EtcdDir(m.config.Dir), free>>20)
 	}
 	if err := m.server.Defragment(); err != nil {
 		return fmt.Errorf("defragment etcd: %w", err)
@@ -213,11 +212,4 @@ func (m *maintenance) disarm(ctx context.Context) error {
 	}
 	m.log.Info("etcd's space alarm is disarmed")
 	return nil
-}
-
-// FreeBytes returns the space that is left on the disk of a directory.
-func FreeBytes(dir string) (int64, error) {
-	var disk syscall.Statfs_t
-	err := syscall.Statfs(dir, &disk)
-	return int64(disk.Bavail * uint64(disk.Bsize)), err
 }

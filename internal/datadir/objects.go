@@ -7,7 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
+	"slices"
+
+	"nova/internal/wholefile"
 )
 
 // ObjectsDir is where a server without a bucket keeps its objects.
@@ -35,13 +37,22 @@ func PlaceOfObjects(dir string) (Place, error) {
 		{filepath.Join(dir, movedMark), MovedToBucket},
 		{filepath.Join(dir, localMark), InDirectory},
 		{filepath.Join(ObjectsDir(dir), "local"), InDirectory},
-		{EtcdDir(dir), InBucket},
 	} {
 		if _, err := os.Lstat(sign.path); !errors.Is(err, fs.ErrNotExist) {
 			return sign.place, err
 		}
 	}
+	if _, err := os.Lstat(EtcdDir(dir)); !errors.Is(err, fs.ErrNotExist) && !isPrepared(dir) {
+		return InBucket, err
+	}
 	return Nowhere, nil
+}
+
+// isPrepared reports whether etcd's folder is an empty volume, or a link to one, in a directory that no server has used.
+func isPrepared(dir string) bool {
+	entries, err := os.ReadDir(EtcdDir(dir))
+	isUsed := func(entry fs.DirEntry) bool { return entry.Name() != "lost+found" }
+	return err == nil && !IsServed(dir) && !slices.ContainsFunc(entries, isUsed)
 }
 
 // searchedFolders bounds the search of CheckNew.
@@ -98,14 +109,12 @@ func isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// MarkLocal records that the objects are InDirectory. They must share its file system, so that one
-// reserve and one snapshot cover etcd too.
+// MarkLocal records that the objects are InDirectory. They must share its file system, so that their
+// reserve covers the staging file too.
 func MarkLocal(dir string) error {
-	var outer, inner syscall.Stat_t
-	if err := errors.Join(syscall.Stat(dir, &outer), syscall.Stat(ObjectsDir(dir), &inner)); err != nil {
+	if shared, err := ShareDisk(dir, ObjectsDir(dir)); err != nil {
 		return err
-	}
-	if outer.Dev != inner.Dev {
+	} else if !shared {
 		return fmt.Errorf("%s is a volume of its own: put the whole of --data on one", ObjectsDir(dir))
 	}
 	return os.WriteFile(filepath.Join(dir, localMark), nil, 0o600)
@@ -122,7 +131,7 @@ func MarkMoved(dir, move string) error {
 
 // Move returns what MarkMoved was given, or "".
 func Move(dir string) (string, error) {
-	move, err := os.ReadFile(filepath.Join(dir, movedMark))
+	move, err := wholefile.Settings.Read(filepath.Join(dir, movedMark))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}

@@ -32,6 +32,9 @@ func EtcdFile(dir string) string { return filepath.Join(EtcdDir(dir), "member", 
 
 // EngineOf goes by the files. It takes a directory for new only if neither engine has ever served from it.
 func EngineOf(dir string) (Engine, error) {
+	if err := cmp.Or(checkLink(EtcdDir(dir)), checkLink(PebbleDir(dir))); err != nil {
+		return NoEngine, err
+	}
 	_, noLog := os.Stat(filepath.Join(EtcdDir(dir), "member", "wal"))
 	_, noPebble := os.Stat(PebbleDir(dir))
 	file, noFile := os.Stat(EtcdFile(dir))
@@ -78,6 +81,8 @@ func PebbleFailed(dir string, cause error) error {
 	is := func(fault error) bool { return strings.Contains(cause.Error(), fault.Error()) }
 	remedy := "check the disk, and start again. If the error stays, " + aboutRestore(dir)
 	switch {
+	case is(syscall.EAGAIN): // of Pebble's own lock
+		return fmt.Errorf("%w: another server has opened %s: stop it first, or give another directory (--data)", ErrLocked, PebbleDir(dir))
 	case is(syscall.ENOSPC), is(syscall.EDQUOT):
 		remedy = "make room on that disk, and start again. No acknowledged record is lost"
 	case is(syscall.EACCES), is(syscall.EPERM), is(syscall.EROFS):

@@ -27,6 +27,7 @@ import (
 
 // Config says where the rows are.
 type Config struct {
+	// Dir should exist, so that the store can fit itself to that disk.
 	Dir string
 	// FS is the file system; nil is the machine's.
 	FS vfs.FS
@@ -38,9 +39,9 @@ type Config struct {
 	History time.Duration
 	// Quota is the size of the rows by which the cluster times rewrites and refuses requests.
 	Quota int64
-	// FreeBytes, unless nil, measures the disk. The quota is then at most the size of the rows and the free space
-	// together, so that rounds of rewrites and refusals come before a full disk ends the process.
-	FreeBytes func() (int64, error)
+	// CheckFolder, unless nil, fails if Dir no longer leads to the folder that was opened. Pebble finds its files by
+	// their paths, so the store asks whenever it opens, creates, renames or removes one, and then ends the process.
+	CheckFolder func() error
 	// Now is the wall clock at the start, by which a stored pause ends.
 	Now core.Ms
 	// Exit ends the process, because a write has failed or a file is damaged. It may also be called during Open.
@@ -64,6 +65,9 @@ type Database struct {
 	// committing is when the commit began that is under way, or nil.
 	committing atomic.Pointer[time.Time]
 
+	memtableBytes int64
+	unlisted      unlisted
+
 	closing chan struct{}
 	writing sync.WaitGroup
 }
@@ -75,8 +79,12 @@ func Open(c Config) (*Database, error) {
 	if c.Exit == nil || c.MemoryBytes <= 0 || c.History <= 0 || c.Quota <= 0 {
 		return nil, errors.New("open the metastore: its memory, history, quota and exit must be set")
 	}
-	c.Log = cmp.Or(c.Log, slog.Default())
+	c.Log, c.FS = cmp.Or(c.Log, slog.Default()), cmp.Or(c.FS, vfs.Default)
+	if c.CheckFolder == nil {
+		c.CheckFolder = func() error { return nil }
+	}
 	d := &Database{config: c, requests: make(chan *request), closing: make(chan struct{})}
+	d.memtableBytes = d.chooseMemtable()
 	if err := d.openPebble(); err != nil {
 		return nil, err
 	}
@@ -132,23 +140,7 @@ func (d *Database) MemberSpace(context.Context) (_ uint64, space core.Space, ala
 		return 0, space, false, err
 	}
 	defer v.done()
-	space = core.Space{InUse: max(v.size, 1), Quota: d.config.Quota} // 0 means unknown.
-	if d.config.FreeBytes != nil {
-		if free, err := d.config.FreeBytes(); err == nil {
-			space.Quota = min(space.Quota, space.InUse+free)
-		}
-	}
-	return 0, space, false, nil
-}
-
-// FileBytes returns the size of the store's files.
-func (d *Database) FileBytes() (int64, error) {
-	v, err := d.views.newest() // It keeps Pebble open.
-	if err != nil {
-		return 0, err
-	}
-	defer v.done()
-	return int64(d.pebble.Metrics().DiskSpaceUsage()), nil
+	return 0, core.Space{InUse: max(v.size, 1), Quota: d.config.Quota}, false, nil // 0 means unknown.
 }
 
 // History returns the oldest revision that is kept, and the newest. Most of those between them cannot be read.

@@ -1,7 +1,6 @@
 package pebblemeta
 
 import (
-	"errors"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -14,21 +13,6 @@ import (
 
 	"nova/core"
 )
-
-func TestTheFreeSpaceLowersTheQuota(t *testing.T) {
-	db := openForTest(t, vfs.NewMem())
-	mustCommit(t, db, core.Put("k", "value"))
-	quota, size := db.config.Quota, rowSize("k", len("value"))
-	for _, c := range []struct {
-		free, want int64
-		err        error
-	}{{0, size, nil}, {quota - size - 1, quota - 1, nil}, {quota - size + 1, quota, nil}, {0, quota, errors.New("no answer")}} {
-		db.config.FreeBytes = func() (int64, error) { return c.free, c.err }
-		if _, space, _, err := db.MemberSpace(t.Context()); err != nil || space != (core.Space{InUse: size, Quota: c.want}) {
-			t.Errorf("%+v: the space is %+v, %v", c, space, err)
-		}
-	}
-}
 
 func TestAHangingDiskFailsTheProbesUntilItAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

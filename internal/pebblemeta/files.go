@@ -1,7 +1,6 @@
 package pebblemeta
 
 import (
-	"cmp"
 	"errors"
 	"strings"
 	"syscall"
@@ -17,13 +16,18 @@ type files struct {
 	db *Database
 }
 
-func (d *Database) files() files { return files{cmp.Or(d.config.FS, vfs.Default), d} }
+func (d *Database) files() files { return files{d.config.FS, d} }
 
 func (f files) must(err error) {
 	if err != nil {
 		f.db.exit(classify(err))
 	}
 }
+
+func (f files) checkFolder() { f.must(f.db.config.CheckFolder()) }
+
+// awaitExit blocks a goroutine that may not go on, because another is ending the process.
+func awaitExit() { select {} }
 
 // shortOfFilesFor is how long the store waits for a file descriptor. Clients beyond the server's limit hold theirs
 // for three seconds.
@@ -39,7 +43,9 @@ func patiently(open func() (vfs.File, error)) (vfs.File, error) {
 	}
 }
 
+// Open checks the folder afterwards, so that it never returns the table of another store.
 func (f files) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+	defer f.checkFolder()
 	return patiently(func() (vfs.File, error) { return f.FS.Open(name, options...) })
 }
 
@@ -52,9 +58,15 @@ func (f files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 		f.must(err)
 		f.must(errors.Join(folder.Sync(), folder.Close()))
 	}
-	created, err := patiently(func() (vfs.File, error) { return f.FS.Create(name, category) })
+	if strings.HasSuffix(name, tableSuffix) && !f.db.unlisted.add(name) {
+		awaitExit()
+	}
+	created, err := patiently(func() (vfs.File, error) {
+		f.checkFolder()
+		return f.FS.Create(name, category)
+	})
 	f.must(err)
-	return file{created, f}, err
+	return file{File: created, of: f, isManifest: strings.HasPrefix(f.PathBase(name), manifestPrefix)}, err
 }
 
 // List ends the process if it fails. Pebble lists the folder when its background work has begun already. If Open
@@ -65,18 +77,29 @@ func (f files) List(dir string) ([]string, error) {
 	return names, err
 }
 
+func (f files) Remove(name string) error {
+	f.checkFolder()
+	return f.FS.Remove(name)
+}
+
 func (f files) Rename(old, name string) error {
+	f.checkFolder()
 	err := f.FS.Rename(old, name)
 	f.must(err)
 	return err
 }
 
+func (f files) OpenReadWrite(name string, category vfs.DiskWriteCategory, options ...vfs.OpenOption) (vfs.File, error) {
+	f.checkFolder()
+	return f.FS.OpenReadWrite(name, category, options...)
+}
+
 // ReuseForWrite renames the old log first, so that only the opening is repeated.
 func (f files) ReuseForWrite(old, name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	f.must(f.FS.Rename(old, name))
+	f.must(f.Rename(old, name))
 	reused, err := patiently(func() (vfs.File, error) { return f.OpenReadWrite(name, category) })
 	f.must(err)
-	return file{reused, f}, err
+	return file{File: reused, of: f}, err
 }
 
 func (f files) OpenDir(name string) (vfs.File, error) {
@@ -84,16 +107,28 @@ func (f files) OpenDir(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return file{folder, f}, nil
+	return file{File: folder, of: f}, nil
 }
 
 // file is a file that Pebble writes, or a folder that it syncs.
 type file struct {
 	vfs.File
-	of files
+	of         files
+	isManifest bool
+}
+
+// Preallocate lets a log go on for a while after another program has filled the disk. It takes nothing of the reserve.
+func (f file) Preallocate(offset, length int64) error {
+	if disk := f.of.db.Disk(); disk.Bytes > 0 && disk.Room() < length {
+		return nil
+	}
+	return f.File.Preallocate(offset, length)
 }
 
 func (f file) Write(p []byte) (int, error) {
+	if f.isManifest && !f.of.db.unlisted.mayList() {
+		awaitExit()
+	}
 	n, err := f.File.Write(p)
 	return n, f.checked(err)
 }

@@ -27,6 +27,12 @@ type stored struct {
 	valueBytes int
 }
 
+// entryBytes is the length of the row's value in Pebble, which begins with the revision.
+func (s stored) entryBytes() uint32 {
+	var revision [binary.MaxVarintLen64]byte
+	return uint32(binary.PutUvarint(revision[:], uint64(s.revision)) + s.valueBytes)
+}
+
 // edit is one write to one row.
 type edit struct {
 	verb       core.Verb // VPut, VPutLeased or VDel
@@ -127,7 +133,7 @@ func (g *group) write(edits []edit, session *Session) {
 		}
 		g.buffer = append(append(g.buffer[:0], rowKind), e.key...)
 		if key := g.buffer; e.verb == core.VDel {
-			g.must(g.batch.DeleteSized(key, uint32(e.before.valueBytes), nil))
+			g.must(g.batch.DeleteSized(key, e.before.entryBytes(), nil))
 			rows[i].Key = e.key
 		} else {
 			g.buffer = appendRow(g.buffer, g.state.revision, e.value)

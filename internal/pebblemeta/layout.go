@@ -124,6 +124,7 @@ func (d *Database) writeFirstState() (state, error) {
 	err := errors.Join(batch.Set([]byte{layoutKind}, []byte(layoutVersion), nil), batch.Set(first.key(), first.value(), nil))
 	if err == nil {
 		d.commit(batch)
+		err = d.pebble.Flush() // Pebble begins the first log before it raises the format, so damage there would not show.
 	}
 	return first, errors.Join(err, batch.Close())
 }

@@ -13,11 +13,16 @@ import (
 )
 
 const (
-	// fileFormat tells damage within the last log from its torn end. Pebble cannot lower a directory's format, so
-	// raising this one would keep earlier releases from opening it.
+	// fileFormat tells damage within the last log from its torn end, except in that log's last 32 KiB. Damage there
+	// passes for a torn end, and only the comparison with the objects shows what is missing.
+	// Pebble cannot lower a directory's format, so raising this one would keep earlier releases from opening it.
 	fileFormat = pebble.FormatTableFormatV6
 	// A memtable gets one part in memtableShare of the memory, up to mostMemtable. A start reads as much of the log.
 	memtableShare, mostMemtable = 8, 64 << 20
+	// It also gets at most one part in diskShare of the disk, down to leastMemtable, since logs and tables follow it.
+	diskShare, leastMemtable = 128, 256 << 10
+	// The first level has baseMemtables, up to Pebble's default. One compaction may write all of it again.
+	baseMemtables, mostBase = 5, 64 << 20
 	// openFiles fits beside the clients' connections under a limit of 1,024 descriptors.
 	openFiles = 100
 	// A table of the first level has one part in tableShare of a memtable, and each further level doubles that. So a
@@ -29,11 +34,19 @@ const (
 	filterBits = 10
 )
 
+func (d *Database) chooseMemtable() int64 {
+	bytes := min(d.config.MemoryBytes/memtableShare, mostMemtable)
+	if disk, _ := d.usage(); disk > 0 {
+		bytes = min(bytes, max(disk/diskShare, leastMemtable))
+	}
+	return bytes
+}
+
 func (d *Database) options() *pebble.Options {
 	c := &d.config
 	o := &pebble.Options{
 		FS: d.files(), ErrorIfNotExists: !c.Create, FormatMajorVersion: fileFormat,
-		CacheSize: c.MemoryBytes, MemTableSize: uint64(min(c.MemoryBytes/memtableShare, mostMemtable)),
+		CacheSize: c.MemoryBytes, MemTableSize: uint64(d.memtableBytes), LBaseMaxBytes: min(baseMemtables*d.memtableBytes, mostBase),
 		MaxOpenFiles: openFiles, MaxManifestFileSize: manifestBytes,
 		Logger: logger{d},
 		EventListener: &pebble.EventListener{
@@ -49,6 +62,9 @@ func (d *Database) options() *pebble.Options {
 
 func (d *Database) openPebble() (err error) {
 	defer d.exitOnPanic()
+	if err := d.makeRoom(); err != nil {
+		return err
+	}
 	d.pebble, err = pebble.Open(d.config.Dir, d.options())
 	switch {
 	case err == nil:
@@ -81,8 +97,15 @@ func classify(err error) error {
 
 // exit never returns. If Pebble's Fatalf did, Pebble would report a failed commit as a success.
 func (d *Database) exit(cause error) {
+	if lost := d.config.CheckFolder(); lost != nil { // That explains any other error.
+		cause = lost
+	} else {
+		for _, table := range d.unlisted.end() {
+			_ = d.config.FS.Remove(table) // The next opening removes what stays.
+		}
+	}
 	d.config.Exit(cause)
-	select {}
+	awaitExit()
 }
 
 // exitOnPanic is deferred. Pebble reports some errors by a panic.

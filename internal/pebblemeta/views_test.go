@@ -96,8 +96,7 @@ func TestCallsAfterCloseAreUnknown(t *testing.T) {
 	page, rowsErr := db.Rows(t.Context(), 0, "", "", 1)
 	reply, txnErr := db.Txn(t.Context(), []core.Write{core.Put("k", "")})
 	_, countErr := db.Count(t.Context(), "", "")
-	_, filesErr := db.FileBytes()
-	for i, err := range []error{getErr, rowsErr, txnErr, countErr, filesErr} {
+	for i, err := range []error{getErr, rowsErr, txnErr, countErr} {
 		if !errors.Is(err, errClosed) {
 			t.Errorf("call %d ends with %v", i, err)
 		}

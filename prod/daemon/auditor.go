@@ -84,6 +84,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
 	staging, pauses, cache := newStaging(&cfg, log), newPauseCopies(), exec.NewCache(cfg.Cache)
+	staging.YieldTo(func() error { return c.pressure.MetastoreDisk().Admit() })
 	a.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) {
 		count := o.OnNote
 		o.OnNote = func(n core.Note) { count(n); a.diary.Note(n); c.auditing.note(a.diary.Process, n, a.diary.While) }

@@ -57,6 +57,8 @@ type Config struct {
 	RowsOnDisk bool
 	// MostWaitingRows begins a round of rewrites in a metastore with RowsOnDisk; 0: only the quota does.
 	MostWaitingRows int64
+	// MetastoreDisk measures the disk of such a metastore, unless the reserve of S3.Backend covers that; may be nil.
+	MetastoreDisk func() exec.MetastoreDisk
 	// Heap returns core.Space.Heap, which counts only with SharedMemory; may be nil.
 	Heap func() int64
 	// Clock is the clock of the process's stars, auditors and sessions; nil is WallClock.
@@ -191,6 +193,7 @@ func newCluster(c *Config) (*Cluster, error) {
 	cl.Spell, cl.embedsMetastore = c.Spell, c.SharedMemory > 0
 	cl.unprobed, cl.Where = c.Unprobed, c.Where
 	cl.pressure.Embedded = pressure.Embedded{MemoryBytes: c.SharedMemory, RowsOnDisk: c.RowsOnDisk, MostWaitingRows: c.MostWaitingRows}
+	cl.pressure.MeasureDisk = c.MetastoreDisk
 	if local := c.S3.Backend; local != nil {
 		cl.pressure.Disk = func() error { return cl.admitToDisk(local.Disk()) }
 	}

@@ -32,6 +32,8 @@ type Config struct {
 	FS            vfs.FS         // nil is that of the operating system
 	// OnFailure is called once if the disk has failed. The process should end.
 	OnFailure func(error)
+	// CheckFolder, unless nil, fails if Dir no longer leads to the folder that was opened. Nothing is then changed there.
+	CheckFolder func() error
 }
 
 // Owner is the Store of the server.
@@ -46,6 +48,9 @@ type Owner struct {
 
 	ofClockFile rate.Sometimes
 }
+
+// LeastDiskBytes is the smallest disk that has room for records beside the reserve and the ballast.
+const LeastDiskBytes = reserveBytes + 4*ballastStep
 
 const (
 	sampleEvery = 100 * time.Millisecond
@@ -80,6 +85,9 @@ func Own(ctx context.Context, c Config) (*Owner, error) {
 
 func newOwner(c Config) *Owner {
 	in := cmp.Or[vfs.FS](c.FS, system{})
+	if c.CheckFolder != nil {
+		in = checked{in, c.CheckFolder}
+	}
 	o := &Owner{Store: newStore(in, c.Dir, c.Now), config: c, ballast: ballast{fs: in, dir: filepath.Join(c.Dir, ".ballast")}}
 	o.folders.durable, o.needs.staging, o.ofClockFile.Interval = map[string]bool{}, c.StagingBytes, time.Hour
 	return o

@@ -30,7 +30,7 @@ type Stack struct {
 	Dir string
 
 	home    string
-	lock    *os.File
+	lock    *datadir.Held
 	etcd    *datadir.Etcd
 	client  *clientv3.Client
 	gateway *gateway
@@ -112,11 +112,15 @@ func (s *Stack) Path(name string) string {
 // never closed. The stack is then of no more use than for Close.
 func (s *Stack) Lost() <-chan error { return s.lost }
 
-// watch turns the end of either server into an error on lost.
+// watch turns the end of either server, or the loss of the directory, into an error on lost.
 func (s *Stack) watch() {
 	server, cause := "the S3 gateway", error(nil)
+	gone := make(chan error, 1)
+	s.lock.OnLoss(func(err error) { gone <- err })
 	select {
 	case <-s.closing:
+	case cause = <-gone:
+		server = "the stack"
 	case <-s.gateway.done:
 		cause = s.gateway.err
 	case cause = <-s.etcd.Lost():

@@ -21,6 +21,7 @@ type Staging struct {
 	file   StagingFile
 	size   int64
 	failed func(error)
+	admit  func() error // may be nil
 
 	mu      sync.RWMutex
 	written int64 // bytes so far, with those that were skipped at the end of the file
@@ -83,6 +84,14 @@ func NewStagingIn(file StagingFile, size int64, failed func(error)) *Staging {
 	return &Staging{file: file, size: size, failed: failed, pages: map[pageKey]*stagedPage{}}
 }
 
+// YieldTo stops the writes while admit fails, so that the file takes no room that the metastore needs. Call it
+// before the first use.
+func (s *Staging) YieldTo(admit func() error) {
+	if s != nil {
+		s.admit = admit
+	}
+}
+
 // Close frees the file's space.
 func (s *Staging) Close() {
 	if s != nil {
@@ -93,6 +102,9 @@ func (s *Staging) Close() {
 func (s *Staging) add(r smallRange) {
 	n := int64(len(r.bytes))
 	if s == nil || n > s.size {
+		return
+	}
+	if s.admit != nil && s.admit() != nil {
 		return
 	}
 	s.mu.Lock()

@@ -40,6 +40,23 @@ func TestStagingIsARing(t *testing.T) {
 	})
 }
 
+func TestStagingYieldsToAFullDisk(t *testing.T) {
+	s, err := NewStaging(t.TempDir(), 1<<20, func(err error) { t.Error(err) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	disk := MetastoreDisk{Bytes: 100, ReserveBytes: 10}
+	s.YieldTo(func() error { return disk.Admit() })
+	for i, free := range []int64{10, 9, 10} {
+		disk.FreeBytes = free
+		s.add(smallRange{slotObj(i), 0, []byte("x")})
+		if held := s.holds(slotObj(i), 0, 1); held != (free == 10) {
+			t.Errorf("with %d bytes free, the file has the slot: %v", free, held)
+		}
+	}
+}
+
 func TestStagingHoldsAsManySmallSlotsAsARewritePlans(t *testing.T) {
 	const slots, slotBytes = 100 * pageSlots, 300
 	s, err := NewStaging(t.TempDir(), slots*(slotBytes+plan.StagedOverhead), func(err error) { t.Error(err) })

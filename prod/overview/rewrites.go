@@ -48,6 +48,9 @@ func (u *Usage) explainRewrites(counted daemon.Rewrites, c *Config) {
 func (u *Usage) adviceAgainst(cause plan.Cause, c *Config) string {
 	switch cause {
 	case plan.CauseQuota:
+		if u.MetastoreDisk.Bound(u.space()) != u.space() {
+			return "give the metastore's disk more room"
+		}
 		return remedy.RaiseQuota.For(c.Setup)
 	case plan.CauseMemory:
 		if u.mostWaiting > 0 {

@@ -12,6 +12,7 @@ import (
 	"nova/internal/remedy"
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
+	"nova/prod/exec"
 	"nova/prod/internal/tenant"
 	"nova/prod/internal/usage"
 	"nova/prod/internal/waits"
@@ -59,6 +60,8 @@ type Usage struct {
 	Limits tenant.Totals `json:"tenant_limits,omitzero"`
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
+	// MetastoreDisk is that of a server with the metastore inside, unless Disk is the same one.
+	MetastoreDisk exec.MetastoreDisk `json:"metastore_disk,omitzero"`
 
 	averaged    map[string]float64 // Requests, over the longest time that each process knows
 	averagedFor core.Ms            // the longest of those; 0: a minute
@@ -158,7 +161,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 			u.Unreachable = append(u.Unreachable, r.Unreachable)
 		}
 		u.BackupOvertaken = u.BackupOvertaken || r.BackupOvertaken
-		u.Disk = cmp.Or(r.Disk, u.Disk)
+		u.Disk, u.MetastoreDisk = cmp.Or(r.Disk, u.Disk), cmp.Or(r.MetastoreDisk, u.MetastoreDisk)
 		u.MostRows, u.Heap = max(u.MostRows, r.MostRows), max(u.Heap, r.Heap)
 		u.mostWaiting = max(u.mostWaiting, r.MostWaitingRows)
 		u.Waits.Add(r.Waits)
@@ -207,8 +210,10 @@ func (u *Usage) problems(c *Config) (all []string) {
 	case space.Reaches(core.RewriteSooner) && u.FullIn >= 0 && u.FullIn < warnFullIn:
 		all = append(all, u.filling(c, "at this rate appends are refused in "+Span(u.FullIn).String()))
 	}
-	if err := u.Disk.Admit(); err != nil {
-		all = append(all, err.Error())
+	for _, refusal := range []error{u.Disk.Admit(), u.MetastoreDisk.Admit()} {
+		if refusal != nil {
+			all = append(all, refusal.Error())
+		}
 	}
 	if u.Disk.ClockProblem != "" && !u.Disk.ClockBehind {
 		all = append(all, u.Disk.ClockProblem)
@@ -323,6 +328,9 @@ func (u *Usage) lines(metastore string) []usageLine {
 		lines = append(lines, usageLine{name + " history", count(u.Revisions, "revision", "revisions") + ", " + history})
 	}
 	lines = append(lines, usageLine{name + " growth", growth})
+	if u.MetastoreDisk.Bytes > 0 {
+		lines = append(lines, usageLine{name + " disk", u.MetastoreDisk.String()})
+	}
 	if u.MostRows > 0 {
 		lines = append(lines, usageLine{name + " rows", fmt.Sprintf("%d of the %d that fit into --memory-mib", u.allRows(), u.MostRows)})
 	}

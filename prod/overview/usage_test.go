@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"nova/core/plan"
 	"nova/prod/etcdmeta"
+	"nova/prod/exec"
 	"nova/prod/internal/usage"
 )
 
@@ -28,6 +30,20 @@ func TestUsageProblems(t *testing.T) {
 		if got := strings.Join(u.problems(&Config{}), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: %q", c, got)
 		}
+	}
+}
+
+func TestAFullDiskOfTheMetastoreIsNamed(t *testing.T) {
+	disk := exec.MetastoreDisk{Folder: "/data/etcd/pebble", Bytes: 256 << 20, ReserveBytes: 48 << 20}
+	u := usageOf([]etcdmeta.Member{{InUse: 100, Quota: 1 << 30}}, []usage.Report{{MetastoreDisk: disk}}, 0)
+	u.addRows("streams", rowSum{1, 100})
+	got := strings.Join(u.problems(&Config{}), "\n")
+	namesDisk := strings.Contains(got, "0 of 256 MiB free") && strings.Contains(got, disk.Folder)
+	if !namesDisk || strings.Contains(got, "delete") || strings.Contains(got, "quota") {
+		t.Error(got)
+	}
+	if advice := u.adviceAgainst(plan.CauseQuota, &Config{}); !strings.Contains(advice, "disk more room") {
+		t.Errorf("the advice against early rounds is %q", advice)
 	}
 }
 

@@ -22,6 +22,9 @@ const connectTimeout = 5 * time.Second
 
 // parseHosts returns the settings for each host of c.URL, or of a variant of it, by libpq's rules.
 func (c *Config) parseHosts(text string) ([]parsedHost, error) {
+	if err := checkFiles(text); err != nil {
+		return nil, err
+	}
 	all, err := pgconn.ParseConfig(text)
 	if err != nil {
 		return nil, unparsed(parseProblem(err))

@@ -53,7 +53,7 @@ func (d Disk) Admit() error {
 		return fmt.Errorf(full+"wait. Recent appends take %d MiB until their slots are deleted, and that makes enough room", d, d.SlotBytes>>20)
 	}
 	return fmt.Errorf(full+"the slots of recent appends (%d MiB) will be deleted. "+
-		"If that is not enough, enlarge the disk, or delete streams or shorten their retention", d, d.SlotBytes>>20)
+		"If that is not enough, remove other files from the disk, or enlarge it. If records fill it, delete streams or shorten their retention", d, d.SlotBytes>>20)
 }
 
 // IsTight reports whether small slots should be written less often, since each takes a block and an

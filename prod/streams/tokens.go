@@ -122,7 +122,7 @@ const shortLived = core.Ms(25 * time.Hour / time.Millisecond)
 // admitToken lets tokens use the disk's reserve, and short-lived ones that of the metastore: readers need them.
 // A tenant's do not get the latter, or one tenant could stop the appends of all.
 func (s *Service) admitToken(token format.Token, issuer *tenant.ID) error {
-	nearlyFull := s.Session.Pressure().Space().Reaches(core.RefuseCreates)
+	nearlyFull := s.Session.Pressure().Observed().Reaches(core.RefuseCreates)
 	if issuer != nil && nearlyFull {
 		return s2.Errorf(s2.CodeRateLimited, "the metastore is nearly full (see nova status): retry later, or ask an administrator")
 	}

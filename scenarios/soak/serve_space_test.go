@@ -150,7 +150,7 @@ func TestServeOnAFullDisk(t *testing.T) {
 
 func (s *served) mountSmallDisk() {
 	s.must(os.MkdirAll(s.dir, 0o700))
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=160m", "tmpfs", s.dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=320m", "tmpfs", s.dir).CombinedOutput(); err != nil {
 		s.t.Skipf("a small file system can only be mounted by root on Linux: %v: %s", err, out)
 	}
 	s.t.Cleanup(func() { s.server.Kill(); s.must(exec.Command("umount", "--lazy", s.dir).Run()) })

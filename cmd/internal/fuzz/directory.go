@@ -16,6 +16,7 @@ import (
 	"nova/internal/components"
 	"nova/internal/failures"
 	"nova/internal/human"
+	"nova/internal/wholefile"
 	"nova/sim/record"
 )
 
@@ -157,7 +158,7 @@ func openDirectory(path string, first *uint64) (_ *directory, err error) {
 func (d *directory) close() error { return d.lock.Close() }
 
 func (d *directory) load(first *uint64) error {
-	switch text, err := os.ReadFile(d.pathOf(stateFile)); {
+	switch text, err := wholefile.Progress.Read(d.pathOf(stateFile)); {
 	case errors.Is(err, fs.ErrNotExist):
 		seed := (1 + rand.Uint64N(1e6)) * 1e7 // Searches on different machines should not overlap.
 		if first != nil {
@@ -193,7 +194,7 @@ func (d *directory) write(name string, content []byte) error {
 
 // read returns the file of a failure, or nil if a user has just removed it.
 func (d *directory) read(f *failure) ([]byte, error) {
-	text, err := os.ReadFile(d.pathOf(f.file()))
+	text, err := wholefile.Replay.Read(d.pathOf(f.file()))
 	return text, unlessMissing(err)
 }
 

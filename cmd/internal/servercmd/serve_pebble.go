@@ -24,21 +24,18 @@ const pebbleShare = 10
 func (d *directory) startPebble(socket url.URL, log *slog.Logger, undo *cleanup) error {
 	s := d.server
 	d.chooseQuota()
-	var freeBytes func() (int64, error)
-	if s.cluster.Objects == nil { // Otherwise the reserve of the records' store keeps room for the metastore.
-		freeBytes = func() (int64, error) { return datadir.FreeBytes(s.dir) }
+	folder := datadir.PebbleDir(s.dir)
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return datadir.PebbleFailed(s.dir, err)
 	}
-	if err := os.MkdirAll(datadir.EtcdDir(s.dir), 0o700); err != nil {
-		return err
+	if err := d.held.Add(folder); err != nil {
+		return datadir.PebbleFailed(s.dir, err)
 	}
 	db, err := pebblemeta.Open(pebblemeta.Config{
-		Dir: datadir.PebbleDir(s.dir), Create: d.engine == datadir.NoEngine,
-		MemoryBytes: s.memory.mib << 20 / pebbleShare, History: s.history, Quota: d.Quota(), FreeBytes: freeBytes,
+		Dir: folder, CheckFolder: d.held.Check, Create: d.engine == datadir.NoEngine,
+		MemoryBytes: s.memory.mib << 20 / pebbleShare, History: s.history, Quota: d.Quota(),
 		Now: daemon.WallClock(), Log: log,
-		Exit: func(cause error) { // An orderly stop would wait for the metastore.
-			log.Error("the server ends", "err", explainPebble(s.dir, cause))
-			os.Exit(1)
-		},
+		Exit: func(cause error) { exitAtOnce(log, explainPebble(s.dir, cause)) },
 	})
 	if err != nil {
 		return explainPebble(s.dir, err)
@@ -61,8 +58,10 @@ func (d *directory) startPebble(socket url.URL, log *slog.Logger, undo *cleanup)
 		return fmt.Errorf("open the socket for the operators' commands: %w", err)
 	}
 	undo.add(etcdsocket.Serve(listener, db, defaults.Prefix).Close)
+	// Closing the socket removes whichever one is at its path.
+	undo.add(func() { d.exitIfLost(log) })
 	d.pebble, d.Etcd, d.Prefix = db, []string{socket.String()}, defaults.Prefix // The console uses the socket.
-	return nil
+	return d.followDisk(folder, db.Disk)
 }
 
 // chooseQuota gives --etcd-quota-mib its default.
@@ -74,6 +73,8 @@ func (d *directory) chooseQuota() {
 
 func explainPebble(dir string, cause error) error {
 	switch {
+	case errors.Is(cause, datadir.ErrLost):
+		return cause
 	case errors.Is(cause, pebblemeta.ErrDamaged):
 		return datadir.PebbleDamaged(dir, cause)
 	case errors.Is(cause, pebblemeta.ErrLaterRelease):

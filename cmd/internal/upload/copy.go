@@ -33,8 +33,12 @@ func ToDirectory(ctx context.Context, from mirror.Source, dir string, o mirror.O
 	}
 	volatile, unfit := dirstore.Volatility(existing)
 	o.Volatile = volatile != ""
-	var lock *os.File
-	defer func() { _ = lock.Close() }() // It may be nil, and the process's end frees it as well.
+	var lock *datadir.Held
+	defer func() {
+		if lock != nil {
+			_ = lock.Close() // The process's end frees it as well.
+		}
+	}()
 	place, unreadable := datadir.PlaceOfObjects(dir)
 	to := mirror.Target{Place: "directory " + datadir.ObjectsDir(dir), Empty: unreadable == nil && place == datadir.Nowhere}
 	to.Open = func(context.Context) (c s3store.Config, err error) {
@@ -88,7 +92,7 @@ func otherFile(dir string) string {
 }
 
 // lockDir makes and locks a directory. It never makes its parent, which may be a missing mount.
-func lockDir(dir string) (*os.File, error) {
+func lockDir(dir string) (*datadir.Held, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, fmt.Errorf("make the directory of --to, whose parent must exist: %w", err)
 	}

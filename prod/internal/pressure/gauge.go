@@ -15,6 +15,7 @@ import (
 	"nova/core"
 	"nova/internal/remedy"
 	"nova/internal/shipped"
+	"nova/prod/exec"
 )
 
 // Source is exec.MeasuredDatabase.MemberSpace.
@@ -42,12 +43,15 @@ var ErrFull = errors.New("the metastore is full: retry when it has room again (n
 type Gauge struct {
 	// Disk, unless nil, says why the disk with the objects has no room for appends. Set it before the first use.
 	Disk func() error
+	// MeasureDisk, unless nil, measures the disk of a metastore in this process. Set it before Run.
+	MeasureDisk func() exec.MetastoreDisk
 	// Embedded must also be set before the first use.
 	Embedded Embedded
 
 	mu        sync.Mutex
 	space     core.Space
 	memory    memory
+	disk      exec.MetastoreDisk
 	quotaSeen time.Time
 	fullSeen  time.Time
 	room      context.Context    // ends soon after etcd becomes full; replaced when it has room again
@@ -66,7 +70,8 @@ func (g *Gauge) Run(ctx context.Context, source Source, quota int64, log *slog.L
 	members := members{}
 	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()
-	for refusing, failures := false, 0; ctx.Err() == nil; {
+	for refusing, diskIsFull, failures := false, false, 0; ctx.Err() == nil; {
+		diskIsFull = g.sampleDisk(diskIsFull, log)
 		try, cancel := context.WithTimeout(ctx, fullFor)
 		space, alarm, err := members.fullest(try, source)
 		cancel()
@@ -77,7 +82,7 @@ func (g *Gauge) Run(ctx context.Context, source Source, quota int64, log *slog.L
 			log.Warn("the metastore does not report its size, so appends are not held back before it is full", "advice", remedy.AllowStatus, "err", err)
 		}
 		// The gap between the two thresholds keeps a cluster at its limit from filling the log.
-		switch space = g.Space(); {
+		switch space = g.Observed(); {
 		case !refusing && space.Reaches(core.RefuseAppends):
 			refusing = true
 			log.Warn("the metastore is nearly full: appends are refused until auditors have made room",
@@ -140,7 +145,8 @@ func (g *Gauge) NoteFull() {
 	}
 }
 
-// Space returns the last sample, as rewrites and refusals go by it.
+// Space returns the last sample, as rewrites go by it. A disk with little room lowers its quota, so that they free
+// rows before appends are refused.
 func (g *Gauge) Space() core.Space {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -148,7 +154,7 @@ func (g *Gauge) Space() core.Space {
 }
 
 func (g *Gauge) spaceLocked() core.Space {
-	s := g.observedLocked()
+	s := g.disk.Bound(g.observedLocked())
 	if g.Embedded.RowsOnDisk { // Neither a round nor a refused append would free any memory.
 		s.Heap, s.MostRows = 0, 3*g.Embedded.MostWaitingRows // plan.RowBudget is a third.
 	}
@@ -167,12 +173,10 @@ func (g *Gauge) Admit(percent int64) error {
 	if g.Full() {
 		return ErrFull
 	}
-	if g.Disk != nil && percent <= core.RefuseAppends {
-		if err := g.Disk(); err != nil {
-			return err
-		}
+	if err := g.admitToDisks(percent); err != nil {
+		return err
 	}
-	if s := g.Space(); s.Reaches(percent) {
+	if s := g.Observed(); s.Reaches(percent) {
 		return fmt.Errorf("the metastore uses %d%% of its quota: retry when the auditors have made room (nova status says what fills it)", 100*s.InUse/s.Quota)
 	}
 	return nil

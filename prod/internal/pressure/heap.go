@@ -26,8 +26,8 @@ func (e Embedded) rowsThatFit() int64 {
 	return e.MemoryBytes * RowsPerMiB >> 20
 }
 
-// Observed is Space for reports, metrics and messages. Its MostRows is always a limit of the memory, and it has
-// the heap even if no rewrite would lower that.
+// Observed is Space for refusals, reports and messages. No disk lowers its quota, its MostRows is always a limit of
+// the memory, and it has the heap even if no rewrite would lower that.
 func (g *Gauge) Observed() core.Space {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -17,7 +17,7 @@ var (
 	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
 	estimated   = prometheus.NewDesc("nova_estimated", "1 if a metric is estimated from a sample, because the cluster has very many streams", []string{"metric"}, nil)
 	s3Requests  = prometheus.NewDesc("nova_s3_requests_total", "HTTP requests that this process has sent to S3, retries included", []string{"kind"}, nil)
-	diskFree    = prometheus.NewDesc("nova_disk_free", "Free bytes and inodes on the disk of a server without a bucket; +Inf without a limit", []string{"unit"}, nil)
+	diskFree    = prometheus.NewDesc("nova_disk_free", "Free bytes, and without a bucket inodes, on the disk of a server with --data, or on the fuller of its two; +Inf without a limit", []string{"unit"}, nil)
 	diskReserve = prometheus.NewDesc("nova_disk_reserve", "The value of nova_disk_free below which appends are refused", []string{"unit"}, nil)
 	badFiles    = prometheus.NewDesc("nova_unusable_files", "Files of --tokens and --tls-cert that have changed and cannot be used, so that their previous contents apply", nil, nil)
 	badBuckets  = prometheus.NewDesc("nova_unsafe_buckets", "Buckets whose settings would delete records, prevent deletes or keep deleted records for ever, or that no longer pass the checks of a start", nil, nil)
@@ -63,7 +63,12 @@ func (m *Monitor) Collect(to chan<- prometheus.Metric) {
 			gauge(diskFree, math.Inf(1), unit)
 		}
 	}
-	disk("bytes", report.Disk.Bytes, report.Disk.FreeBytes, report.Disk.ReserveBytes)
+	records, meta := report.Disk, report.MetastoreDisk
+	if meta.Bytes > 0 && (records.Bytes == 0 || meta.Room() < records.FreeBytes-records.ReserveBytes) {
+		disk("bytes", meta.Bytes, meta.FreeBytes, meta.ReserveBytes)
+	} else {
+		disk("bytes", records.Bytes, records.FreeBytes, records.ReserveBytes)
+	}
 	disk("inodes", report.Disk.Inodes, report.Disk.FreeInodes, report.Disk.ReserveInodes)
 	unusable, others := m.Files.count()
 	gauge(badFiles, unusable)

@@ -53,6 +53,7 @@ type Monitor struct {
 	BackupOvertaken func() bool                // see Report
 	MostWaitingRows int64                      // the same
 	Versioned       func() map[core.Store]bool // the same; may be nil
+	MetastoreDisk   func() exec.MetastoreDisk  // the same; may be nil
 
 	mu        sync.Mutex
 	samples   []sample // of the last peakWindow, oldest first
@@ -146,6 +147,9 @@ func (m *Monitor) report() Report {
 	space := m.Space()
 	r := Report{Quota: space.Quota, MostRows: space.MostRows, Heap: space.Heap, Disk: m.Stores.Disk(), Requests: map[string]float64{}}
 	r.MostWaitingRows = m.MostWaitingRows
+	if m.MetastoreDisk != nil {
+		r.MetastoreDisk = m.MetastoreDisk()
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.compacted.IsZero() {

@@ -35,6 +35,8 @@ type Report struct {
 	AveragedFor core.Ms            `json:"averaged_for_ms,omitempty"`
 
 	Disk s3store.Disk `json:"disk,omitzero"` // of a server without a bucket
+	// MetastoreDisk is that of a server with the metastore inside, unless Disk is the same one.
+	MetastoreDisk exec.MetastoreDisk `json:"metastore_disk,omitzero"`
 
 	// Versioned says whether a store may keep deleted objects as old versions. It lacks those of which that is not known.
 	Versioned map[core.Store]bool `json:"versioned,omitempty"`
