@@ -28,6 +28,8 @@ type Past struct {
 	cluster *Cluster
 	rows    dryrun.Host
 	hold    *pastHold
+
+	isUnusedCopy bool // the bucket is a copy by nova backup copy
 }
 
 // pastRetries is how many steps may go unanswered before OpenPast gives up. A real restore waits for ever.
@@ -68,7 +70,9 @@ func HoldPast(ctx context.Context, c Config, o RestoreOptions, h Hold) (*Past, e
 func openPast(ctx context.Context, c Config, o *RestoreOptions) (p *Past, err error) {
 	p = &Past{}
 	c.Meta, c.Looks, o.AcceptLoss = &p.rows, true, true
-	p.cluster, _, err = new(Restored).open(ctx, c, o)
+	var r Restored
+	p.cluster, _, err = r.open(ctx, c, o)
+	p.isUnusedCopy = r.source.unused
 	return p, err
 }
 
@@ -139,7 +143,7 @@ func (p *Past) restore(ctx context.Context, o *RestoreOptions) error {
 	if n := m.Report.MoreLosses; n > 0 {
 		p.Losses = append(p.Losses, fmt.Sprintf("the buckets lack more: %d further losses are not listed", n))
 	}
-	return unchecked
+	return cmp.Or(unchecked, p.judgeDates(ctx, m.Report.Late, o.Until))
 }
 
 // Buckets returns the cluster by which the past reaches its buckets.

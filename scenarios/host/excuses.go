@@ -61,7 +61,6 @@ var (
 	earlyCommand     = accepting("a command asks to be run again later")
 	occupiedTarget   = accepting("a recovery into an earlier result fails")
 	blurredInstant   = accepting("a recovery may have any state within two clock skews of its time")
-	doubtedDates     = accepting("a recovery needs --accept-loss, because the dates of slots go back at its time")
 	undecidedPast    = accepting("a recovery has a batch that was never acknowledged")
 	tenantWaits      = accepting("a tenant's recovery waits during faults, or while the metastore is lost")
 	refusedInDeleted = accepting("a deleted stream has a refused batch, which a 412 may count")

@@ -29,8 +29,7 @@ type ledger struct {
 
 	backups      []landedBackup
 	lastInstant  core.Ms // the time of the latest recovery
-	slotDates    []slotDate
-	slots        int // replicas that were written with records
+	slots        int     // replicas that were written with records
 	doomedBasins map[string]bool
 	encrypted    bool                    // see shape
 	edits        map[string][]*edit      // by the key of a name or a basin
@@ -176,7 +175,6 @@ func (l *ledger) noteSlot(c *world.Change) {
 		return
 	}
 	l.slots += min(tail.Footer.Len(), 1)
-	l.noteDate(chain{star, epoch}, slot, tail.Footer)
 	for _, f := range tail.Footer.Chunks() {
 		if l.noteRecovered(f, c.Object.Body.Read(f.Off, f.Len)) {
 			continue

@@ -71,8 +71,6 @@ type undoOrder struct {
 	oldServer  bool   // the first run reaches servers that do not name their cluster, and skip no numbers
 	damaged    string // the first run misreads the objects that have this in their keys
 
-	acceptsLoss bool // see acceptsDates
-
 	misread   atomic.Bool
 	heldUntil time.Time // zero: no run was accepted
 }
@@ -155,8 +153,6 @@ func (o *recoverer) finish(x *undoOrder, judged []*topic) (recovered bool) {
 			return false
 		case o.r.net.allows(hinderedCommand, interrupted):
 			time.Sleep(x.away)
-		case !x.acceptsLoss && o.r.acceptsDates(x.at.until, err):
-			x.acceptsLoss = true
 		case !o.r.net.mayFailCommand(x.command(), began, err, (*injection).delaysStars):
 			o.r.s.blame(fmt.Sprintf("nothing justifies the failure of a recovery of %s: %v", x.from, err))
 			return false
@@ -188,10 +184,9 @@ func (o *recoverer) run(x *undoOrder) (interrupted bool, err error) {
 	var lacksCipher atomic.Bool // Such a server gives each stream the cipher of its basin.
 	command := &transfer.Recovery{
 		Config: o.r.config(p), At: time.UnixMilli(int64(x.at.until)), From: x.from, To: x.to, Key: &usersKey, HoldFor: x.holdFor,
-		AcceptLoss: x.acceptsLoss,
-		Connect:    func(options ...client.Option) (*client.Client, error) { return o.connect(way, options...) },
-		OnPhase:    func(restore.Phase) {},
-		OnCreated:  func(name transfer.Name) { o.r.log.Info("a recovery has created", "name", name) },
+		Connect:   func(options ...client.Option) (*client.Client, error) { return o.connect(way, options...) },
+		OnPhase:   func(restore.Phase) {},
+		OnCreated: func(name transfer.Name) { o.r.log.Info("a recovery has created", "name", name) },
 		OnWarning: func(text string) {
 			o.r.log.Info("a recovery warns", "text", text)
 			lacksCipher.CompareAndSwap(false, way.oldServer && strings.Contains(text, "its copy would"))

@@ -56,17 +56,10 @@ func (r *run) undoAsTenant(fillDisk func()) {
 		return
 	}
 	finished := r.directory == nil && o.oneIn(2) && o.recoverWithoutSlots()
-	acceptsLoss := false
 	o.eventually("a tenant's recovery finishes", func() bool {
 		began := time.Now()
 		if !finished {
-			command := o.command(tenantsStream, &process{name: tenantsCommand})
-			command.AcceptLoss = acceptsLoss
-			_, err := command.Run(context.Background())
-			if !acceptsLoss && r.acceptsDates(core.Ms(o.at.UnixMilli()), err) {
-				acceptsLoss = true
-				return false
-			}
+			_, err := o.command(tenantsStream, &process{name: tenantsCommand}).Run(context.Background())
 			finished = err == nil
 			o.require(finished || (o.mayFail(began, err) && !s2.HasCode(err, s2.CodeRateLimited)), "a tenant's recovery fails: %v", err)
 		}
