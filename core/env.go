@@ -10,8 +10,9 @@ import (
 type Env struct {
 	Dials      Dials
 	Stores     Stores
-	Process    string // names one start of one process: no other start ever has the same name
-	Generation uint32 // of the cluster; a restore of the metastore raises it
+	Process    string   // names one start of one process: no other start ever has the same name
+	Generation uint32   // of the cluster; a restore of the metastore raises it
+	Unproven   Unproven // of an auditor's clock; its host starts another machine when this changes
 }
 
 // Attempt names one attempt to create a row. No other attempt has the same name. A

@@ -65,6 +65,7 @@ type Retention struct {
 	marker    format.RetentionMarker
 	stream    row[format.Stream] // every transaction compares it
 	watermark row[uint64]
+	maxAge    core.Ms      // the policy, and the part of that time that is unproven
 	cutoff    core.Ms      // a record of this time or an earlier one has expired
 	from      uint64       // where the next page of refs begins; 0: no ref was found
 	point     uint64       // every record below has expired
@@ -124,7 +125,8 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			s := &stream.Val
 			d.marker = marker
-			d.stream, d.cutoff, d.step = stream, t.Now-s.MaxAge, retentionReadWatermark
+			d.maxAge = s.MaxAge + e.Unproven.Within(t.Now, s.MaxAge)
+			d.stream, d.cutoff, d.step = stream, t.Now-d.maxAge, retentionReadWatermark
 			if stream.Rev == 0 || s.Deleted || !byTrim && (s.MaxAge == 0 || marker.Policy != s.Policy) {
 				d.step = retentionResolve
 			}
@@ -315,7 +317,7 @@ func (d *Retention) expireChunks(footer *core.Reply, stream uint64, entry *forma
 // raiseWatermark raises the watermark to the point. In a metastore without space the point
 // falls to the watermark: what lies below that can go all the same.
 func (d *Retention) raiseWatermark(t core.Turn, e *core.Env, id uint64) core.Verdict {
-	if d.startedEarly(t, d.cutoff+d.stream.Val.MaxAge) { // The clock that took these records for old is right again.
+	if d.startedEarly(t, d.cutoff+d.maxAge) { // The clock that took these records for old is right again.
 		return core.Again
 	}
 	reply, answered := d.call.AwaitFunc(t, func() core.Op {
@@ -369,7 +371,9 @@ func (d *Retention) nextExpiry(now core.Ms, dials *core.Dials) core.Ms {
 		next = min(next, now+minAge+plan.BetweenEmptyChecks(dials))
 	}
 	if d.rest.Rev != 0 {
-		next = max(plan.NextExpiry(&d.rest.Ref, maxAge), now+1)
+		first := plan.NextExpiry(&d.rest.Ref, maxAge)
+		later := min(first+d.maxAge-maxAge, now+maxAge) // A time service may prove the rest meanwhile.
+		next = max(first, later, now+1)
 	}
 	if len(d.rest.Spans) > 0 { // A quiet stream has a row for each append. Dropping one frees no slot, and reads hide it.
 		next = max(next, d.spansExpiry(dials))

@@ -72,6 +72,6 @@ func (p *ReadPlan) skipChunks(e *core.Env, id uint64, extents []Extent) uint64 {
 
 // endExpired ends the plan as if the records below next were trimmed.
 func (p *ReadPlan) endExpired(next uint64) core.Verdict {
-	*p = ReadPlan{step: planDone, Reason: Trimmed, Watermark: next, ByAge: true}
+	*p = ReadPlan{step: planDone, Reason: Trimmed, Watermark: next, ByAge: true, MaxAge: p.MaxAge}
 	return core.Done
 }

@@ -112,16 +112,19 @@ func (p *reader) turn() (t Turn) {
 	return t
 }
 
-// hasSpecs is set in the byte of the role if Begin.Specs follows, which journals of format 1 lack.
-const hasSpecs = 0x80
+// These are set in the byte of the role if Begin.Specs or Env.Unproven follows, which older journals lack.
+const hasSpecs, hasUnproven = 0x80, 0x40
 
 func (w *writer) begin(b *Begin) {
 	w.Uint(b.Root)
+	role := byte(b.Role)
 	if len(b.Specs) > 0 {
-		w.Byte(byte(b.Role) | hasSpecs)
-	} else {
-		w.Byte(byte(b.Role))
+		role |= hasSpecs
 	}
+	if b.Env.Unproven != (core.Unproven{}) {
+		role |= hasUnproven
+	}
+	w.Byte(role)
 	w.dials(&b.Env.Dials)
 	for _, of := range b.Env.Stores.ByClass {
 		w.Uint(uint64(len(of)))
@@ -155,12 +158,16 @@ func (w *writer) begin(b *Begin) {
 			w.spec(&b.Specs[i])
 		}
 	}
+	if role&hasUnproven != 0 {
+		w.Int(int64(b.Env.Unproven.Lead))
+		w.Int(int64(b.Env.Unproven.Since))
+	}
 }
 
 func (p *reader) begin() (b Begin, err error) {
 	b.Root = p.Uint()
 	role := p.Byte()
-	b.Role = Role(role &^ hasSpecs)
+	b.Role = Role(role &^ (hasSpecs | hasUnproven))
 	p.Need(b.Role < roles)
 	known := p.dials(&b.Env.Dials)
 	for i := range b.Env.Stores.ByClass {
@@ -188,6 +195,10 @@ func (p *reader) begin() (b Begin, err error) {
 	if role&hasSpecs != 0 {
 		b.Specs = list(p, 8, p.spec)
 		p.Need(len(b.Specs) > 0)
+	}
+	if role&hasUnproven != 0 {
+		b.Env.Unproven = core.Unproven{Lead: core.Ms(p.Int()), Since: core.Ms(p.Int())}
+		p.Need(b.Env.Unproven != core.Unproven{})
 	}
 	if p.Bad {
 		return Begin{}, fmt.Errorf("%w: no beginning of a machine", ErrDamaged)

@@ -155,6 +155,8 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		defer watch.Wait()
 		defer stop()
 		a.err = a.host.acrossReconnections(ctx, func() error {
+			ctx, stop := c.whileClockIsAsUnproven(ctx, &a.host.env.Unproven)
+			defer stop()
 			m := &duty.Auditor{}
 			root := transcript.Root(m, func(t core.Turn) bool { return m.Step(t, &a.host.env) })
 			return c.runGuarded(ctx, a.host, transcript.Begin{Role: transcript.Auditor, Queues: m.Queues}, root, guarded.forMachine())

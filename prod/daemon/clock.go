@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/wait"
+	"nova/prod/daemon/internal/gate"
 	"nova/prod/exec"
 )
 
@@ -121,4 +123,24 @@ func (m *guardedMetastore) Txn(ctx context.Context, ws []core.Write) (core.Reply
 		return core.Reply{Outcome: core.Refused}, err
 	}
 	return m.Metastore.Txn(ctx, ws)
+}
+
+// whileClockIsAsUnproven sets what is unproven of a directory's clock, and returns a context that ends when that changes.
+// The machine is then dropped and begun again, as after a reconnection. A new jump stops its writes for far longer than
+// it takes to notice.
+func (c *Cluster) whileClockIsAsUnproven(ctx context.Context, unproven *core.Unproven) (_ context.Context, stop func()) {
+	if c.s3.Backend() == nil {
+		return ctx, func() {}
+	}
+	was := c.s3.Disk().Unproven
+	*unproven = was
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for wait.Sleep(ctx, 10*time.Second) == nil {
+			if c.s3.Disk().Unproven != was {
+				cancel(gate.ErrReconnected)
+			}
+		}
+	}()
+	return ctx, func() { cancel(nil) }
 }

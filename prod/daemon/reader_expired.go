@@ -54,7 +54,7 @@ func (s *Session) unlessExpired(ctx context.Context, id uint64, maxAge core.Ms, 
 		if skip() == 0 {
 			return f(r)
 		}
-		if lead, err = s.clockLead(ctx); err != nil {
+		if lead, err = s.clockLead(ctx, maxAge); err != nil {
 			return err
 		}
 		if next := skip(); next > 0 {
@@ -64,9 +64,9 @@ func (s *Session) unlessExpired(ctx context.Context, id uint64, maxAge core.Ms, 
 	}
 }
 
-// clockLead returns how far this process's clock is certainly ahead of the store's. It fails if that
-// is unknown or more than allowed: a reader must not pass over live records.
-func (s *Session) clockLead(ctx context.Context) (core.Ms, error) {
+// clockLead returns how far this process's clock is certainly ahead of the store's, and what a directory cannot
+// prove of a policy's time. It fails if the first is unknown or more than allowed: a reader must not pass over live records.
+func (s *Session) clockLead(ctx context.Context, maxAge core.Ms) (core.Ms, error) {
 	storeAhead, known := s.clock.measure(ctx)
 	switch {
 	case !known:
@@ -74,13 +74,13 @@ func (s *Session) clockLead(ctx context.Context) (core.Ms, error) {
 	case -storeAhead > s.clock.allowed:
 		return 0, fmt.Errorf("records look expired, but this process's clock is ahead of the store's: set the clocks: %w", ErrUndecided)
 	}
-	return max(0, -storeAhead-dateTolerance), nil
+	return max(0, -storeAhead-dateTolerance) + s.c.s3.Disk().Unproven.Within(s.now(), maxAge), nil
 }
 
 // confirmExpired makes a plan that has met expired records again, if the store's clock is behind.
 // That run is not journaled, because its turns do not have the driver's time.
 func (s *Session) confirmExpired(ctx context.Context, m *serve.ReadPlan, id, from, limit uint64) error {
-	lead, err := s.clockLead(ctx)
+	lead, err := s.clockLead(ctx, m.MaxAge)
 	if err != nil || lead == 0 {
 		return err
 	}

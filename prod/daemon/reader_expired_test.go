@@ -14,7 +14,7 @@ func TestAnUnknownClockHidesNothing(t *testing.T) {
 		skew: func() (core.Ms, bool) { return 0, false },
 		ask:  func(context.Context) { asked = true },
 	}}
-	if _, err := s.clockLead(t.Context()); !errors.Is(err, ErrUndecided) || !asked {
+	if _, err := s.clockLead(t.Context(), 1000); !errors.Is(err, ErrUndecided) || !asked {
 		t.Errorf("asked the store: %v: %v", asked, err)
 	}
 }

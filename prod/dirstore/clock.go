@@ -37,7 +37,8 @@ type machine struct {
 //
 // A record expires early if the wall clock is ahead, or was behind at the record's arrival. So this
 // clock follows a jump forward only after an hour, and a large jump back only on the word of a time
-// service, or of an operator, who removes the file. Until then appends are refused.
+// service, or of an operator, who removes the file. Until then appends are refused. A jump forward that
+// neither has vouched for stays unproven, so rewrites and deletes resume, but it ages no record.
 type clock struct {
 	machine
 	fs    vfs.FS
@@ -50,9 +51,19 @@ type clock struct {
 
 // reckoning is the state of a clock. An offset is a time less the time since boot.
 type reckoning struct {
-	trusted, last core.Ms // offsets: of the directory's clock, and of the wall clock when it was last read
-	jumped        core.Ms // when last was first seen, by steady
-	rebooted      bool    // trusted lacks the time for which the machine was off
+	trusted, last core.Ms       // offsets: of the directory's clock, and of the wall clock when it was last read
+	jumped        core.Ms       // when last was first seen, by steady
+	rebooted      bool          // trusted lacks the time for which the machine was off
+	unproven      core.Unproven // the jumps that trusted has followed on nobody's word
+}
+
+// doubt returns the unproven jumps, with one that is not followed yet.
+func (r *reckoning) doubt() core.Unproven {
+	lead := r.last - r.trusted
+	if lead <= mostSkew {
+		return r.unproven
+	}
+	return core.Unproven{Lead: r.unproven.Lead + lead, Since: r.last + r.jumped}
 }
 
 // observe takes a reading, and returns how far the directory's clock is ahead of the wall clock.
@@ -71,13 +82,18 @@ func (r *reckoning) observe(now, steady core.Ms, synchronised func(core.Ms) bool
 		follow = steady-r.jumped >= distrustFor
 	}
 	if follow {
+		r.unproven = r.doubt()
 		r.trusted, r.last, r.rebooted = offset, offset, false
+	}
+	if r.unproven.Lead > 0 && synchronised(now) {
+		r.unproven = core.Unproven{}
 	}
 	return r.trusted - offset
 }
 
-// savedClock is the form of the file: the boot, the time since then, and the reckoning.
-const savedClock = "%q %d %d %d %d %t"
+// savedClock is the form of the file: the boot, the time since then, and the reckoning. A file of release 0.13 ends
+// after the first leastSaved fields.
+const savedClock, leastSaved = "%q %d %d %d %d %t %d %d", 6
 
 // start trusts the wall clock unless there is a file that can be read.
 func (c *clock) start(m machine, in vfs.FS, file string) {
@@ -92,11 +108,12 @@ func (c *clock) start(m machine, in vfs.FS, file string) {
 	var r reckoning
 	var boot string
 	var then core.Ms
-	if _, err := fmt.Sscanf(string(text), savedClock, &boot, &then, &r.trusted, &r.last, &r.jumped, &r.rebooted); err != nil {
+	fields, _ := fmt.Sscanf(string(text), savedClock, &boot, &then, &r.trusted, &r.last, &r.jumped, &r.rebooted, &r.unproven.Lead, &r.unproven.Since)
+	if fields < leastSaved {
 		return
 	}
 	if steady := c.steady(); boot == "" || boot != c.boot || steady < then {
-		r = reckoning{trusted: r.trusted + then - steady, last: c.last, jumped: steady, rebooted: true}
+		r = reckoning{trusted: r.trusted + then - steady, last: c.last, jumped: steady, rebooted: true, unproven: r.unproven}
 	}
 	c.reckoning = r
 }
@@ -124,10 +141,10 @@ func (c *clock) save() error {
 		return err
 	}
 	c.mu.Lock()
-	text := fmt.Sprintf(savedClock, c.boot, c.steady(), c.trusted, c.last, c.jumped, c.rebooted)
+	text := fmt.Sprintf(savedClock, c.boot, c.steady(), c.trusted, c.last, c.jumped, c.rebooted, c.unproven.Lead, c.unproven.Since)
 	c.saved = true
 	c.mu.Unlock()
-	_, err = f.WriteAt(fmt.Appendf(nil, "%-159s\n", text), 0)
+	_, err = f.WriteAt(fmt.Appendf(nil, "%-191s\n", text), 0)
 	return errors.Join(err, f.Close())
 }
 
@@ -137,6 +154,13 @@ func (s *Store) Skew() core.Ms {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.observe(c.now(), c.steady(), c.synchronised)
+}
+
+// unprovenJumps returns those that must not age a record.
+func (c *clock) unprovenJumps() core.Unproven {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.doubt()
 }
 
 // clockProblem describes a wall clock that is not trusted, or returns "".

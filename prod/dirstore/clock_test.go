@@ -149,3 +149,25 @@ func TestNoRecordAgesByAWrongClock(t *testing.T) {
 		}
 	})
 }
+
+func TestAWeekWithoutPowerIsUnprovenUntilSomebodyVouchesForIt(t *testing.T) {
+	const week = 7 * 24 * hour
+	for _, vouch := range []func(*computer){
+		func(c *computer) { c.synchronised = true },
+		func(c *computer) { must(t, os.Remove(c.file)); must(t, c.clock.save()) },
+	} {
+		c := newComputer(t)
+		c.restart(week, 0, true)
+		want := core.Unproven{Lead: week, Since: c.time}
+		expect(t, "at the start", c.Disk().Unproven, want)
+		c.time += syncWithin
+		c.expect("some minutes after the boot", true, true)
+		expect(t, "once rewrites have resumed", c.Disk().Unproven, want)
+		c.restart(minute, 0, false)
+		expect(t, "after a restart", c.Disk().Unproven, want)
+		c.restart(10*minute, 0, true)
+		expect(t, "after another reboot", c.Disk().Unproven, core.Unproven{Lead: week + 10*minute, Since: c.time})
+		vouch(c)
+		expect(t, "in the end", c.Disk().Unproven, core.Unproven{})
+	}
+}

@@ -42,6 +42,7 @@ func (s *Store) Disk() s3store.Disk {
 	disk := s.space.disk
 	s.space.mu.Unlock()
 	disk.ClockProblem, disk.ClockBehind = s.clockProblem() // Not sampled: the next append must meet a jump.
+	disk.Unproven = s.clock.unprovenJumps()
 	return disk
 }
 

@@ -182,6 +182,10 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		}
 	}
 	u.observed = longest.Observed
+	if lead := u.Disk.Unproven.Lead; lead > 0 {
+		u.Notes = append(u.Notes, "the server's clock has moved on by "+Span(lead).String()+" without a time service, as over a reboot, so older records "+
+			"expire that much later: synchronise the clock, or if it is right, remove objects/.clock in --data")
+	}
 	slices.Sort(u.Notes)
 	u.Notes = slices.Compact(u.Notes) // All processes see the same.
 	u.Tenants = tenant.Busiest(u.Tenants)

@@ -3,6 +3,8 @@ package s3store
 import (
 	"errors"
 	"fmt"
+
+	"nova/core"
 )
 
 // Disk is the room of a Backend. The zero value is a store without a limit.
@@ -18,6 +20,8 @@ type Disk struct {
 	Volatile     string `json:"volatile,omitempty"`      // why the disk may lose synced files
 	ClockProblem string `json:"clock_problem,omitempty"` // why the server's clock is not trusted
 	ClockBehind  bool   `json:"clock_behind,omitempty"`  // appends are refused for that reason
+	// Unproven is the part of the clock's time by which no record expires.
+	Unproven core.Unproven `json:"unproven,omitzero"`
 }
 
 // Disk returns the room of the endpoint's Backend, if it has one.

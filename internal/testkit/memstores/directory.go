@@ -6,6 +6,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"nova/core"
@@ -33,17 +35,34 @@ type Directory struct {
 	Call    Caller
 	Objects map[string]string
 	Room    int // for objects; 0: no bound
+
+	Unproven atomic.Pointer[core.Unproven] // of its clock; nil: nothing
+	written  sync.Map                      // the time of each key's last write
 }
 
 var _ s3store.Backend = (*Directory)(nil)
 
 func (d *Directory) Location() (bucket, address string) { return d.Name, "/" + d.Name }
 func (d *Directory) CheckWritable() error               { return nil }
-func (d *Directory) Written(string) (core.Ms, error)    { return now(), nil }
 func (d *Directory) Skew() core.Ms                      { return 0 }
-func (d *Directory) Disk() s3store.Disk                 { return s3store.Disk{} }
 func (d *Directory) Abandoned() (int, error)            { return 0, nil }
 func (d *Directory) Copies(core.Store) bool             { return false }
+
+// Written is now for an object that a test has put into Objects.
+func (d *Directory) Written(key string) (core.Ms, error) {
+	if at, known := d.written.Load(key); known {
+		return at.(core.Ms), nil
+	}
+	return now(), nil
+}
+
+// Disk has no sizes.
+func (d *Directory) Disk() (disk s3store.Disk) {
+	if unproven := d.Unproven.Load(); unproven != nil {
+		disk.Unproven = *unproven
+	}
+	return disk
+}
 
 // Do implements exec.ObjectStore.
 func (d *Directory) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
@@ -109,6 +128,7 @@ func (d *Directory) write(ctx context.Context, op core.Op, body *exec.Body, repl
 			r.Outcome = core.NoSpace
 		default:
 			d.Objects[op.Key] = string(text)
+			d.written.Store(op.Key, now())
 		}
 		return r
 	})
