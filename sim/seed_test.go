@@ -288,7 +288,10 @@ func TestSeedFlagsPrintLittle(t *testing.T) {
 		"-seeds 7..9 -seed 7":             "leave out -seed",
 	} {
 		// The output says whether it has passed.
-		out, _ := exec.CommandContext(t.Context(), os.Args[0], strings.Fields("-effects 50 -instant -record= -test.v "+flags)...).Output()
+		if !strings.Contains(flags, "-effects") {
+			flags = "-effects 50 " + flags
+		}
+		out, _ := exec.CommandContext(t.Context(), os.Args[0], strings.Fields("-instant -record= -test.v "+flags)...).Output()
 		if !bytes.Contains(out, []byte(want)) || bytes.Count(out, []byte("\n")) > 16 {
 			t.Errorf("%s: want %q in at most 16 lines:\n%.2000s", flags, want, out)
 		}

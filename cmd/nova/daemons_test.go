@@ -3,6 +3,7 @@ package main
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -49,7 +50,10 @@ func daemonOf(t *testing.T, args []string, want ...string) (p *novabin.Process, 
 // devOf starts a nova dev, and returns its URL and the flags with which others join its cluster.
 func devOf(t *testing.T, flags ...string) (server string, cluster []string) {
 	t.Helper()
-	p, _ := daemonOf(t, append([]string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, flags...))
+	if !slices.Contains(flags, "--data") {
+		flags = append([]string{"--data", t.TempDir()}, flags...)
+	}
+	p, _ := daemonOf(t, append([]string{"dev", "--listen", "127.0.0.1:0"}, flags...))
 	return p.Dev()
 }
 

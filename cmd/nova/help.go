@@ -30,7 +30,7 @@ var flagGroups = []struct{ heading, names string }{
 	{"Flags for buckets", "bucket|(standard|express)-bucket|express-directory|s3|s3-.*|min-replicas|object-cache-instances"},
 	{"Flags for PostgreSQL", "postgres.*"},
 	{"Flags for etcd", "etcd.*"},
-	{"Flags for restores", "restore|cluster|lost-bucket|accept-loss"},
+	{"Flags for restores", "restore|cluster|lost-bucket|accept-loss|issued-tokens"},
 	{"Flags for monitoring", "metrics-listen|log-.*|journal.*|pprof|price-.*"},
 	{"Flags for speed, cost and memory", "memory-mib|append-linger|slot-.*|staging-.*|.*-per-second|fetch-cache-mib|nice"},
 	{"Flags for background work", "auditor-.*|(express-)?denorm-.*|erasure-delay|backup-every|guard|local-dials"},
@@ -48,7 +48,7 @@ func mainFlags(c *cobra.Command) string {
 	case "dev":
 		return "listen|tokens|allow-origin"
 	}
-	return fleet + "|bucket|cluster|lost-bucket|accept-loss"
+	return fleet + "|bucket|cluster|lost-bucket|accept-loss|issued-tokens"
 }
 
 // examples are those of the commands with the most flags.

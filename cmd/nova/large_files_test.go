@@ -26,10 +26,9 @@ func TestEveryCommandRefusesAHugeFile(t *testing.T) {
 	words := strings.NewReplacer(
 		"FILE", huge("file", ""), "INCIDENT", huge("incident", "nova-incident 1\n"), "JOURNAL", filepath.Dir(huge("journal/00000001.nvj", "")),
 		"SERVE", "serve --listen 127.0.0.1:0 --data "+filepath.Join(dir, "data"), "NOBODY", nobody.URL,
-		"ETCD", "--etcd unix://"+filepath.Join(dir, "etcd"), "POSTGRES", "--bucket my-streams --postgres postgres://nova@/nova?host="+dir)
+		"ETCD", "--etcd unix://"+filepath.Join(dir, "etcd"), "POSTGRES", "--s3 "+nobody.URL+" --bucket my-streams --postgres postgres://nova@/nova?host="+dir)
 	t.Setenv("AWS_ACCESS_KEY_ID", "a")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "s")
-	t.Setenv("AWS_ENDPOINT_URL_S3", nobody.URL)
 	for line, limit := range map[string]string{
 		"SERVE --tokens FILE":                                           "a file of tokens is 64 MiB",
 		"SERVE --tokens /dev/zero":                                      "a file of tokens is 64 MiB",
@@ -45,7 +44,8 @@ func TestEveryCommandRefusesAHugeFile(t *testing.T) {
 		"status POSTGRES --postgres-password-file FILE":                                                  "an encryption key is 1 MiB",
 		"status POSTGRES&sslrootcert=FILE":                                                               "credentials is 16 MiB",
 	} {
-		code, _, errs := nova(t, "", strings.Fields(words.Replace(line))...)
+		code, out, errs := nova(t, "", strings.Fields(words.Replace(line))...)
+		errs += out // A status has its problems there.
 		if code == 0 || !strings.Contains(errs, "the file is too large") || !strings.Contains(errs, limit+": ") {
 			t.Errorf("nova %s exits with %d: %s", line, code, errs)
 		}

@@ -36,7 +36,11 @@ func TestTheFuzzCommand(t *testing.T) {
 		{"--host-binary missing", 2, "make hunt builds"},
 	} {
 		var out bytes.Buffer
-		code := run(append([]string{"fuzz", "--dir", dir}, strings.Fields(c.flags)...), &out, &out)
+		args := append([]string{"fuzz"}, strings.Fields(c.flags)...)
+		if !strings.Contains(c.flags, "--dir") {
+			args = append(args, "--dir", dir)
+		}
+		code := run(args, &out, &out)
 		if code != c.code || !strings.Contains(out.String(), c.says) {
 			t.Errorf("%s: exit %d, want %d and %q:\n%s", c.flags, code, c.code, c.says, &out)
 		}

@@ -256,7 +256,8 @@ func TestLogsAreAllocatedAheadOnlyWhileThereIsRoom(t *testing.T) {
 	unsupported := probe.Preallocate(0, 1<<20)
 	info, err := probe.Stat()
 	check(t, errors.Join(err, probe.Close()))
-	if unsupported != nil || info.Sys().(*syscall.Stat_t).Blocks == 0 {
+	blocks := info.Sys().(*syscall.Stat_t).Blocks
+	if unsupported != nil || blocks == 0 {
 		t.Skip("this file system allocates nothing ahead")
 	}
 	if ample, short := takes(1<<30), takes(10<<20); ample < 8<<20 || short > 1<<20 {

@@ -12,6 +12,7 @@ var losses = []struct{ words, loss string }{
 	{"--abort", "deletes what the recovery has copied, and gives up the records that only its hold keeps"},
 	{"--accept-loss", "gives up what is missing"},
 	{"--accept-lost", "gives up what is missing"},
+	{"--issued-tokens", "either revokes every issued token, or brings revoked ones back"},
 	{"--drop-damaged", "gives up the damaged records"},
 	{"--lost-bucket", "gives up what only that bucket holds"},
 	{"--force", "gives up what a running process or bucket still has"},

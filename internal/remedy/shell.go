@@ -9,7 +9,7 @@ import (
 // ShellWord quotes a text for a shell, unless it is plain. What a terminal would not show becomes escapes.
 func ShellWord(text string) string {
 	switch {
-	case text != "" && text[0] != '~' && strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-:,~") == "":
+	case text != "" && text[0] != '~' && text[0] != '=' && strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-:,~=") == "":
 		return text
 	case !strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }):
 		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

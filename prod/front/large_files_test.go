@@ -1,12 +1,14 @@
 package front_test
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net/http"
 	"os"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,8 +34,12 @@ func TestAServerKeepsItsTokensAndCertificateWhenTheirFilesBecomeHuge(t *testing.
 				t.Errorf("the file is reported as %v", err)
 			}
 		}
-		go tokens.Watch(t.Context(), report)
-		go watch(t.Context(), report)
+		ctx, stop := context.WithCancel(t.Context())
+		var watches sync.WaitGroup
+		defer watches.Wait() // before the files are removed
+		defer stop()
+		watches.Go(func() { tokens.Watch(ctx, report) })
+		watches.Go(func() { watch(ctx, report) })
 		time.Sleep(time.Minute)
 		if err := tokens.Check(&http.Request{Header: http.Header{field[0]: {field[1]}}}, front.MayRead, front.Address{}); err != nil {
 			t.Error(err)

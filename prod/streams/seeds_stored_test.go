@@ -168,8 +168,14 @@ func (s *storingSeed) appendSome(name string) (passed bool) {
 	return passed
 }
 
-// makesRoomWithin is how long a tenant may wait for the room that it has made: two measurements.
-const makesRoomWithin = 25 * time.Second
+// awaitRoom waits for two measurements. A server measures a tenant that appends, or is at its limit.
+func (s *storingSeed) awaitRoom() {
+	const name = "acme/c"
+	if s.send(http.MethodPost, name, "/records", `{"records":[{}]}`).Code == http.StatusOK {
+		s.streams[name] = s.streams[name].plus(s2.AppendInput{Records: []s2.AppendRecord{{}}})
+	}
+	time.Sleep(125 * time.Second)
+}
 
 func (s *storingSeed) remove(name string) {
 	if _, exists := s.streams[name]; !exists {
@@ -179,7 +185,7 @@ func (s *storingSeed) remove(name string) {
 		s.Fatalf("the deletion fails: %s", answer.Body)
 	}
 	delete(s.streams, name)
-	time.Sleep(makesRoomWithin)
+	s.awaitRoom()
 }
 
 // trimAll leaves only the trim's own record.
@@ -195,7 +201,7 @@ func (s *storingSeed) trimAll(name string) {
 		s.Fatalf("the trim fails: %s", answer.Body)
 	}
 	s.streams[name] = storedSize{}.plus(s2.AppendInput{Records: []s2.AppendRecord{{Record: trim}}})
-	time.Sleep(makesRoomWithin)
+	s.awaitRoom()
 }
 
 func (s *storingSeed) checkSizes() {

@@ -101,7 +101,10 @@ func (s *tailServer) start(ctx context.Context, out io.Writer, flags ...string) 
 	if s.positions != "" {
 		flags = append([]string{"--positions", s.positions}, flags...)
 	}
-	c.SetArgs(append([]string{"read", "--prefix", "m/"}, flags...))
+	if !slices.Contains(flags, "--prefix") {
+		flags = append([]string{"--prefix", "m/"}, flags...)
+	}
+	c.SetArgs(append([]string{"read"}, flags...))
 	c.SetOut(out)
 	c.SetErr(&p.errs)
 	go func() { p.code <- cli.Execute(ctx, c, 1) }()

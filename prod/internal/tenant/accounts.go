@@ -222,11 +222,11 @@ func (all *Accounts) Due(now core.Ms) (due []ID) {
 }
 
 // Measured corrects the estimate by what the tenant's refs name. Those may lack any of the bytes that were
-// appended since the last measurement, so the estimate is kept if that explains it.
+// appended since the last measurement, so the estimate is kept if that explains it, until the next one.
 func (all *Accounts) Measured(id ID, bytes int64, now core.Ms) {
 	if a := all.byID[id]; a != nil {
 		a.stored = max(bytes, min(a.stored, bytes+a.unmeasured))
-		a.unmeasured, a.wanted, a.measured, a.measuredAt = 0, false, true, now
+		a.unmeasured, a.wanted, a.measured, a.measuredAt = 0, a.stored > bytes, true, now
 	}
 }
 

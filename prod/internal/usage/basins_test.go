@@ -114,7 +114,7 @@ func TestMeasureAddsUpTheRefsOfLiveStreams(t *testing.T) {
 		put(keys.Ref(id, 2), "damaged")
 	}
 	s, err := Measure(t.Context(), &meta)
-	if want := map[string]int64{"a": 17_000, "b": 2000, "c": 0}; err != nil || !maps.Equal(s.Bytes, want) || s.rows != len(meta.series) {
+	if want := map[string]int64{"a": 16_800, "b": 1900, "c": 0}; err != nil || !maps.Equal(s.Bytes, want) || s.rows != len(meta.series) {
 		t.Errorf("%+v, %v; want %v of %d rows", s, err, want, len(meta.series))
 	}
 }

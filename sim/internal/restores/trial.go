@@ -91,6 +91,7 @@ func (c *Cluster) tryRestore(w *world.World, fromOlder bool, when string) {
 	if row, _ := w.Meta.Lookup(keys.ClusterKey); c.Count.Restores.Trials%3 == 0 {
 		order.NewCluster = row.Val // The backups came after the server had looked for them, and must win.
 	}
+	order.RevokeTokens = c.Count.Restores.Trials%3 == 1 // No other row may go with them. Host seeds judge the tokens.
 	switch report, v := c.restoreAlone(w, order); {
 	case v != core.Done:
 		c.BreakLaw(law.Acked, "%s fails while %s: %s %v", when, report.Phase, report.Why, report.Losses)
