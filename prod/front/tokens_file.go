@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,9 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"nova/internal/human"
 	"nova/internal/linefile"
@@ -124,10 +126,9 @@ func parseTokens(text []byte, path string) (p parsedTokens) {
 }
 
 func parseRight(line []byte) (r Right, err error) {
-	d := json.NewDecoder(bytes.NewReader(line))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&r); err != nil {
-		return r, fmt.Errorf(`it must be one object like {"name":"…","sha256":"…","basin":"*","prefix":"","may":["read"]}: %w`, s2.ExplainType(err))
+	d := jsontext.NewDecoder(bytes.NewBuffer(line), jsontext.AllowInvalidUTF8(true)) // A name may be in any encoding.
+	if err := json.UnmarshalDecode(d, &r, s2.JSONOptions, json.RejectUnknownMembers(true)); err != nil {
+		return r, fmt.Errorf(`it must be one object like {"name":"…","sha256":"…","basin":"*","prefix":"","may":["read"]}: %w`, s2.ExplainJSON(err))
 	}
 	if rest := bytes.TrimLeft(line[d.InputOffset():], " \t,"); len(rest) > 0 && rest[0] != '#' {
 		return r, errors.New("text follows the object: put each object on a line of its own, and # before a comment")

@@ -3,6 +3,8 @@ package s2
 import (
 	"cmp"
 	"encoding/json"
+
+	jsonv2 "github.com/go-json-experiment/json"
 )
 
 // StorageClass says which stores take a stream's new records.
@@ -44,7 +46,7 @@ func (p RetentionPolicy) MarshalJSON() ([]byte, error) {
 // meant to keep everything, or nothing.
 func (p *RetentionPolicy) UnmarshalJSON(b []byte) error {
 	var sent jsonRetentionPolicy
-	if err := json.Unmarshal(b, &sent); err != nil {
+	if err := jsonv2.Unmarshal(b, &sent, JSONOptions); err != nil {
 		return err
 	}
 	if (sent.Age == nil) == (sent.Infinite == nil) {

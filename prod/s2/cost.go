@@ -16,7 +16,7 @@ const (
 // decoded, beside copies of its bytes. It allocates nothing, so a server can reserve that memory first.
 func DecodingSize(body []byte, e Encoding) int {
 	if !e.isProto() {
-		return elementSize * min(countElements(body), maxBatchElements) // More are refused undecoded.
+		return elementSize * min(countUpTo(body, elementMarks, fewElements*len(body)/elementSize), maxBatchElements) // More are refused undecoded.
 	}
 	headers := 0
 	_ = decodeFields(body, appendInputFields, func(field int, _ uint64, record []byte) error { // Decoding stops at the same error.
@@ -28,10 +28,17 @@ func DecodingSize(body []byte, e Encoding) int {
 	return HeaderSize * headers
 }
 
-// countElements returns at least the number of brackets and commas outside the strings of some JSON.
-func countElements(text []byte) int {
-	n := bytes.Count(text, []byte("[")) + bytes.Count(text, []byte("{")) + bytes.Count(text, []byte(","))
-	if elementSize*n <= fewElements*len(text) { // It is not worth finding the strings.
+// elementMarks are the characters of which one precedes each element of an array or an object.
+const elementMarks = "[{,"
+
+// countUpTo counts some characters outside the strings of JSON. A result of at most few may include those within them.
+func countUpTo(text []byte, marks string, few int) (n int) {
+	var isMark [256]bool
+	for i := range len(marks) {
+		isMark[marks[i]] = true
+		n += bytes.Count(text, []byte{marks[i]})
+	}
+	if n <= few { // It is not worth finding the strings.
 		return n
 	}
 	n = 0
@@ -41,7 +48,7 @@ func countElements(text []byte) int {
 			inString = !inString
 		case inString && c == '\\':
 			i++
-		case !inString && (c == '[' || c == '{' || c == ','):
+		case !inString && isMark[c]:
 			n++
 		}
 	}

@@ -16,6 +16,10 @@ import (
 	"time"
 	"unicode/utf8"
 
+	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	jsonv1 "github.com/go-json-experiment/json/v1"
+
 	"nova/internal/linefile"
 )
 
@@ -30,78 +34,13 @@ func encodeJSON(v any) []byte {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
 }
 
-// checkJSON refuses text that encoding/json would quietly change: what is no UTF-8,
-// and half a surrogate pair. It also refuses more than so many objects, and more than
-// so many brackets and commas: a few bytes of them become many in memory.
-func checkJSON(body []byte, objects, elements int) error {
-	if !utf8.Valid(body) {
-		return errors.New("it is not UTF-8: send such bytes as base64, or as protobuf")
-	}
-	for i := 0; i < len(body); i++ {
-		switch body[i] {
-		case '"':
-			size, err := checkString(body[i+1:])
-			if err != nil {
-				return err
-			}
-			i += size
-		case '{', '[', ',':
-			if body[i] == '{' {
-				objects--
-			}
-			if elements--; elements < 0 || objects < 0 {
-				return Errorf(CodeInvalid, "the JSON has more elements than any allowed request: a batch has at most %d records, whose bodies and headers are strings", MaxBatchRecords)
-			}
-		}
+// checkElements refuses more than so many objects, and more than so many brackets and commas: a few bytes of them
+// become many in memory.
+func checkElements(body []byte, objects, elements int) error {
+	if countUpTo(body, "{", objects) > objects || countUpTo(body, elementMarks, elements) > elements {
+		return Errorf(CodeInvalid, "the JSON has more elements than any allowed request: a batch has at most %d records, whose bodies and headers are strings", MaxBatchRecords)
 	}
 	return nil
-}
-
-// checkString checks the escapes of the string that s begins with, after its first
-// quote. size includes the last quote.
-func checkString(s []byte) (size int, err error) {
-	quote := bytes.IndexByte(s, '"')
-	for i := 0; quote >= 0; {
-		escape := bytes.IndexByte(s[i:quote], '\\')
-		if escape < 0 {
-			return quote + 1, nil
-		}
-		i += escape
-		n, ok := escapeSize(s[i:])
-		if !ok {
-			return 0, fmt.Errorf("it has %.6q, half a character: a surrogate pair is two such escapes", s[i:])
-		}
-		if i += n; i > quote { // The quote was escaped.
-			next := bytes.IndexByte(s[min(i, len(s)):], '"')
-			if next < 0 {
-				break
-			}
-			quote = i + next
-		}
-	}
-	return len(s), nil // The decoder says that the string does not end.
-}
-
-// escapeSize is the length of the escape that s begins with. It is not ok if that
-// is half a surrogate pair. What else may be wrong the decoder finds.
-func escapeSize(s []byte) (size int, ok bool) {
-	first, isUnicode := unicodeEscape(s)
-	if !isUnicode {
-		return 2, true
-	}
-	if first < 0xd800 || first >= 0xe000 {
-		return 6, true
-	}
-	second, isUnicode := unicodeEscape(s[6:])
-	return 12, isUnicode && first < 0xdc00 && second >= 0xdc00 && second < 0xe000
-}
-
-func unicodeEscape(s []byte) (unit uint64, ok bool) {
-	if len(s) < 6 || s[0] != '\\' || s[1] != 'u' {
-		return 0, false
-	}
-	unit, err := strconv.ParseUint(string(s[2:6]), 16, 16)
-	return unit, err == nil
 }
 
 // jsonError is the error of a body that does not decode. An error that has a code
@@ -124,53 +63,84 @@ var errTrailing = errors.New("something follows the value")
 
 func withoutBOM(body []byte) []byte { return bytes.TrimPrefix(body, []byte(linefile.BOM)) }
 
-// ExplainType words a value of the wrong type in the terms of the API, not those of Go.
-func ExplainType(err error) error {
-	if _, ok := errors.AsType[*time.ParseError](err); ok || strings.HasPrefix(err.Error(), "Time.UnmarshalJSON") {
-		return errors.New(`a time must be a string like "2030-01-31T12:00:00Z", with its zone`)
+// JSONOptions are those with which Nova reads JSON. A field's name may be in any case, and base64 may have line
+// ends. A repeated field, invalid UTF-8 and half a surrogate pair are errors.
+var JSONOptions = jsonv2.JoinOptions(jsonv2.MatchCaseInsensitiveNames(true), jsonv1.MatchCaseSensitiveDelimiter(true), jsonv1.ParseBytesWithLooseRFC4648(true))
+
+var onlyKnownFields = jsonv2.JoinOptions(JSONOptions, jsonv2.RejectUnknownMembers(true))
+
+// unknownField is the error of a field that a strict decoder does not know.
+type unknownField string
+
+func (name unknownField) Error() string { return fmt.Sprintf("unknown field %.100q", string(name)) }
+
+// ExplainJSON words an error of the decoder in the terms of the API, not those of Go.
+func ExplainJSON(err error) error {
+	if malformed, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		switch {
+		case errors.Is(err, jsontext.ErrDuplicateName):
+			return fmt.Errorf("the field %.100q is there twice: give it once", malformed.JSONPointer.LastToken())
+		case errors.Is(err, io.ErrUnexpectedEOF):
+			return fmt.Errorf("it ends too early: %w", io.ErrUnexpectedEOF)
+		}
+		return fmt.Errorf("at byte %d: %w", malformed.ByteOffset, malformed.Err)
 	}
-	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
-	if !ok {
+	wrong, ok := errors.AsType[*jsonv2.SemanticError](err)
+	switch {
+	case !ok:
 		return err
+	case errors.Is(err, jsonv2.ErrUnknownName):
+		return unknownField(wrong.JSONPointer.LastToken())
+	case wrong.GoType == reflect.TypeFor[time.Time]():
+		return errors.New(`a time must be a string like "2030-01-31T12:00:00Z", with its zone`)
+	case errors.As(err, new(*Error)), errors.As(err, new(base64.CorruptInputError)):
+		return wrong.Err
 	}
-	field, want := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], "a whole number, 0 or more"
-	switch kind := wrong.Type.Kind(); {
+	field := ""
+	for token := range wrong.JSONPointer.Tokens() {
+		if _, err := strconv.Atoi(token); err != nil { // An index has no name.
+			field = token
+		}
+	}
+	found := map[jsontext.Kind]string{'"': "string", '0': "number", 't': "bool", 'f': "bool", '[': "array", '{': "object"}[wrong.JSONKind]
+	return fmt.Errorf("%s must be %s (found: %.40s)", cmp.Or(field, "the value"), wanted(field, wrong.GoType), strings.TrimSpace(found+" "+string(wrong.JSONValue)))
+}
+
+// wanted says how the value of a field is written.
+func wanted(field string, t reflect.Type) string {
+	switch kind := t.Kind(); {
 	case field == "timestamp":
-		want = "a whole number of milliseconds since 1970"
+		return "a whole number of milliseconds since 1970"
 	case field == "age" || strings.HasSuffix(field, "_secs"):
-		want = "a whole number of seconds"
+		return "a whole number of seconds"
 	case strings.HasSuffix(field, "headers"):
-		want = `pairs of strings, like [["name", "value"]]`
+		return `pairs of strings, like [["name", "value"]]`
 	case field == "may" || field == "ops":
-		want = `an array of strings, like ["read"]`
-	case kind == reflect.String || wrong.Type == reflect.TypeFor[[]byte]():
-		want = "a string"
+		return `an array of strings, like ["read"]`
+	case kind == reflect.String || t == reflect.TypeFor[[]byte]():
+		return "a string"
 	case kind == reflect.Bool:
-		want = "true or false"
+		return "true or false"
 	case kind == reflect.Slice:
-		want = "an array"
+		return "an array"
 	case kind == reflect.Struct || kind == reflect.Map:
-		want = "an object"
+		return "an object"
 	}
-	return fmt.Errorf("%s must be %s (found: %.40s)", cmp.Or(field, "the value"), want, wrong.Value)
+	return "a whole number, 0 or more"
 }
 
 // decodeOne decodes the one JSON value that body holds.
-func decodeOne(body []byte, v any, strict bool) error {
-	d := json.NewDecoder(bytes.NewReader(withoutBOM(body)))
-	if strict {
-		d.DisallowUnknownFields()
-	}
-	if err := d.Decode(v); err != nil {
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return errors.New("it ends too early")
-		}
-		return ExplainType(err)
-	}
-	if _, err := d.Token(); err != io.EOF {
+func decodeOne(body []byte, v any, options jsonv2.Options) error {
+	body = withoutBOM(body)
+	err := jsonv2.Unmarshal(body, v, options)
+	malformed, ok := errors.AsType[*jsontext.SyntacticError](err)
+	switch {
+	case ok && !utf8.Valid(body):
+		return errors.New("it is not UTF-8: send such bytes as base64, or as protobuf")
+	case ok && jsontext.Value(body[:min(int(malformed.ByteOffset), len(body))]).IsValid():
 		return errTrailing
 	}
-	return nil
+	return ExplainJSON(err)
 }
 
 // maxElements is how many objects, and how many brackets and commas, a body may have
@@ -189,10 +159,10 @@ func DecodeJSON(body []byte, request interface{ Check() error }) error {
 
 // decodeKnown decodes a request, and refuses unknown fields. Its errors suit a body or a header.
 func decodeKnown(text []byte, request interface{ Check() error }) error {
-	if err := checkJSON(text, maxElements, maxElements); err != nil {
+	if err := checkElements(text, maxElements, maxElements); err != nil {
 		return err
 	}
-	if err := decodeOne(text, request, false); err != nil {
+	if err := decodeOne(text, request, JSONOptions); err != nil {
 		return err
 	}
 	var sent, kept any

@@ -1,11 +1,9 @@
 package s2
 
 import (
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
-
-	jsonv2 "github.com/go-json-experiment/json"
 )
 
 // jsonBytes is how bytes stand in JSON: as text, or as base64, which is what
@@ -32,12 +30,12 @@ const maxBatchElements = MaxBatchSize + 4
 // decodeAppendInput decodes a batch from JSON. Here an unknown field is refused
 // whatever its value: a misspelt match_seq_num would append where it must not.
 func decodeAppendInput[T jsonBytes](body []byte) (AppendInput, error) {
-	if err := checkJSON(body, 1+MaxBatchRecords, maxBatchElements); err != nil {
+	if err := checkElements(body, 1+MaxBatchRecords, maxBatchElements); err != nil {
 		return AppendInput{}, jsonError(err)
 	}
-	sent, err := unmarshalBatch[T](body)
-	if err != nil {
-		if strings.Contains(err.Error(), "unknown field") {
+	var sent jsonAppendInput[T]
+	if err := decodeOne(body, &sent, onlyKnownFields); err != nil {
+		if errors.As(err, new(unknownField)) {
 			err = fmt.Errorf(`%w: a batch is {"records": [{"body": "…"}]}, with optional match_seq_num and fencing_token`, err)
 		}
 		return AppendInput{}, jsonError(err)
@@ -52,18 +50,6 @@ func decodeAppendInput[T jsonBytes](body []byte) (AppendInput, error) {
 	}
 	return in, nil
 }
-
-// unmarshalBatch tries the second version of encoding/json first, which is several times faster
-// and accepts less. The first version decides the rest, and words the errors.
-func unmarshalBatch[T jsonBytes](body []byte) (sent jsonAppendInput[T], err error) {
-	if jsonv2.Unmarshal(body, &sent, onlyKnownFields) != nil {
-		sent = jsonAppendInput[T]{}
-		err = decodeOne(body, &sent, true)
-	}
-	return sent, err
-}
-
-var onlyKnownFields = jsonv2.RejectUnknownMembers(true)
 
 func decodeHeaders[T jsonBytes](pairs [][]T) ([]Header, error) {
 	for i, pair := range pairs {

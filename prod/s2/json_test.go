@@ -121,7 +121,7 @@ func TestBytesThatAreNoTextAreTold(t *testing.T) {
 	}
 }
 
-// Where encoding/json would put U+FFFD, the check refuses the text, and nowhere else.
+// Where encoding/json would put U+FFFD, the decoder refuses the text, and nowhere else.
 func TestHalfCharactersAreFound(t *testing.T) {
 	part := rapid.SampledFrom([]string{`\"`, `\\`, `\ud83d`, `\ude00`, `\u0041`, `\n`, `a`, `{`, `é`})
 	rapid.Check(t, func(t *rapid.T) {
@@ -131,7 +131,7 @@ func TestHalfCharactersAreFound(t *testing.T) {
 			t.Fatal(err)
 		}
 		changed := strings.Contains(strings.Join(decoded, ""), "\ufffd")
-		if err := checkJSON(body, 0, 2); (err != nil) != changed {
+		if err := decodeOne(body, new([]string), JSONOptions); (err != nil) != changed {
 			t.Fatalf("%s becomes %q: %v", body, decoded, err)
 		}
 	})
@@ -177,34 +177,32 @@ func TestTheFullestBatchIsTaken(t *testing.T) {
 	n := (MaxBatchSize/MaxBatchRecords - 8) / 3
 	record := `{"timestamp":1,"headers":[` + strings.TrimSuffix(strings.Repeat(`["a",""],`, n), ",") + `],"body":""}`
 	body := `{"match_seq_num":1,"fencing_token":"","records":[` + record + strings.Repeat(","+record, MaxBatchRecords-1) + `]}`
-	if err := checkJSON([]byte(body), 1+MaxBatchRecords, maxBatchElements); err != nil {
+	if err := checkElements([]byte(body), 1+MaxBatchRecords, maxBatchElements); err != nil {
 		t.Errorf("%d records with %d headers each: %v", MaxBatchRecords, n, err)
 	}
 	one := `{"records":[{"headers":[` + strings.TrimSuffix(strings.Repeat(`["a",""],`, (MaxBatchSize-8)/3), ",") + `]}]}`
-	if err := checkJSON([]byte(one), 2, maxBatchElements); err != nil {
+	if err := checkElements([]byte(one), 2, maxBatchElements); err != nil {
 		t.Errorf("one record full of headers: %v", err)
 	}
 }
 
-func FuzzBothVersionsOfJSONAgree(f *testing.F) {
-	for _, record := range []string{
-		`{"timestamp":7,"headers":[["YQ==",null]],"body":"aGk="}`, `{"body":"a\"\u00e9\ud83d\ude00\n"}`, `{"body":"aG\nk="}`, `{"body":"aGl="}`,
-		`{"body":"aGk"}`, `{"body":[1]}`, `{"Body":"aGk="}`, `{"body":"aGk=","body":""}`, `{"b\u006fdy":null}`, `{"bodies":""}`, `null`,
-		`{"timestamp":1.0}`, `{"timestamp":1e2}`, `{"timestamp":-0}`, `{"timestamp":"1"}`, `{"timestamp":18446744073709551616}`, `{}]} {"records":[{}`,
+func TestARepeatedFieldIsRefused(t *testing.T) {
+	refusals := map[string]error{}
+	for _, body := range []string{
+		`{"records":[{"body":"one"}],"records":[{"body":"two"}]}`,
+		`{"records":[{"body":"four","body":"five"}]}`,
+		`{"records":[{"body":"four","Body":"five"}]}`,
+		`{"records":[{"body":"a"}],"match_seq_num":99,"match_seq_num":null}`,
 	} {
-		f.Add([]byte(`{"records":[` + record + `],"match_seq_num":3,"fencing_token":null}`))
+		_, refusals[body] = DecodeAppendInput([]byte(body), Encoding{})
 	}
-	f.Fuzz(func(t *testing.T, body []byte) {
-		agreesWithVersion1[string](t, body)
-		agreesWithVersion1[[]byte](t, body)
-	})
-}
-
-func agreesWithVersion1[T jsonBytes](t *testing.T, body []byte) {
-	var want jsonAppendInput[T]
-	refused := decodeOne(body, &want, true)
-	if got, err := unmarshalBatch[T](body); (err == nil) != (refused == nil) || !cmp.Equal(got, want, emptyIsNil) {
-		t.Errorf("%s: %v, want %v\n%s", body, err, refused, cmp.Diff(want, got))
+	const line, patch = `{"body":"four","body":"five"}`, `{"retention_policy":{"age":86400,"age":1}}`
+	_, refusals[line] = NewLineReader(strings.NewReader(line), Lines, nil).Next()
+	refusals[patch] = DecodeJSON([]byte(patch), &StreamPatch{})
+	for body, err := range refusals {
+		if !HasCode(err, CodeBadJSON) || !strings.Contains(err.Error(), "is there twice") {
+			t.Errorf("%s: %v", body, err)
+		}
 	}
 }
 

@@ -144,25 +144,14 @@ func (l *LineReader) decodeLine(line []byte) (AppendRecord, error) {
 	if !bytes.HasPrefix(line, []byte("{")) {
 		return AppendRecord{}, errors.New(lineForm)
 	}
-	if err := checkJSON(line, maxBatchElements, maxBatchElements); err != nil {
+	if err := checkElements(line, maxBatchElements, maxBatchElements); err != nil {
 		return AppendRecord{}, err
 	}
-	var sent struct {
-		jsonLine
-		// The fields of the first release. Only the data counts.
-		Data   *string `json:"data"`
-		Seq    uint64  `json:"seq"`
-		TimeMs int64   `json:"time_ms"`
-	}
-	if err := decodeOne(line, &sent, true); errors.Is(err, errTrailing) {
+	var sent jsonLine
+	if err := decodeOne(line, &sent, onlyKnownFields); errors.Is(err, errTrailing) {
 		return AppendRecord{}, fmt.Errorf("%w: send one object a line (curl -d removes newlines: use --data-binary)", err)
 	} else if err != nil {
 		return AppendRecord{}, fmt.Errorf("%w: %s", err, lineForm)
-	}
-	if sent.Body == nil {
-		sent.Body = sent.Data
-	} else if sent.Data != nil {
-		return AppendRecord{}, errors.New("it has both body and data: send only body")
 	}
 	if sent.Body != nil && sent.Base64 != nil || sent.Headers != nil && sent.Base64Headers != nil {
 		return AppendRecord{}, errors.New("it has both text and base64: send one of body and base64, and one of headers and base64_headers")

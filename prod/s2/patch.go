@@ -1,6 +1,10 @@
 package s2
 
-import "encoding/json"
+import (
+	"encoding/json"
+
+	jsonv2 "github.com/go-json-experiment/json"
+)
 
 // Change is a field of a patch. A field that is left out changes nothing. Null takes
 // the value back to the default.
@@ -22,7 +26,7 @@ func (c Change[T]) MarshalJSON() ([]byte, error) { return json.Marshal(c.Value) 
 // UnmarshalJSON is called only for a field that is there.
 func (c *Change[T]) UnmarshalJSON(b []byte) error {
 	*c = Change[T]{Sent: true}
-	return json.Unmarshal(b, &c.Value)
+	return jsonv2.Unmarshal(b, &c.Value, JSONOptions)
 }
 
 // apply sets what the change says.

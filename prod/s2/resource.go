@@ -54,7 +54,7 @@ func DecodeEnsureBasin(body []byte) (r EnsureBasin, err error) {
 	var sent struct {
 		Config BasinPatch `json:"config"`
 	}
-	err = decodeOne(body, &sent, false)
+	err = decodeOne(body, &sent, JSONOptions)
 	r.RemovesCipher = sent.Config.StreamCipher == Unset[string]()
 	return r, jsonError(err)
 }

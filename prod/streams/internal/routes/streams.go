@@ -74,7 +74,7 @@ func (h *handler) create(w http.ResponseWriter, r *http.Request) error {
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxDescription))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&s); err != nil {
-		return badRequest("the body is no stream's description: %v", s2.ExplainType(err))
+		return badRequest("the body is no stream's description: %v", err)
 	}
 	if s.S2Name != "" { // Today's handler says that the basin is missing.
 		h.today.ServeHTTP(w, r)
