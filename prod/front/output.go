@@ -26,12 +26,12 @@ type output interface {
 	fail(err error)
 }
 
-func (h *handler) newOutput(w http.ResponseWriter, r *http.Request, e s2.Encoding) output {
+func (h *handler) newOutput(w http.ResponseWriter, r *http.Request, e s2.Encoding, stream string) output {
 	switch e.Media {
 	case s2.JSON, s2.Protobuf:
 		return &batchOutput{w: w, r: r, encoding: e}
 	case s2.Events:
-		return &eventOutput{flow: newFlow(r.Context(), w, e.Media), encoding: e}
+		return &eventOutput{flow: newFlow(r.Context(), w, e.Media), encoding: e, stream: stream}
 	case s2.Session:
 		return &frameOutput{flow: newFlow(r.Context(), w, e.Media), compression: s2.AnswerCompression(r.Header), reconnect: func() bool { return h.advisesReconnect(r) }}
 	default:
@@ -76,9 +76,11 @@ func (o *batchOutput) fail(error) {} // The batch is out, and whole.
 type eventOutput struct {
 	*flow
 	encoding s2.Encoding
+	stream   string // its id
 }
 
 func (o *eventOutput) encode(room []byte, b *s2.RawBatch, last s2.EventID) ([]byte, error) {
+	last.Stream = o.stream
 	return s2.AppendBatchEvent(room, b, o.encoding, last), nil
 }
 

@@ -47,6 +47,9 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 		}
 		if last != nil {
 			ask = ask.Resume(*last)
+			if r, err = withStreamOf(last, r); err != nil {
+				return "", err
+			}
 		}
 	case s2.Text, s2.Lines:
 		ask.Wait = cmp.Or(ask.Wait, new(time.Duration(0))) // Lines end at the tail, unless the client wants to wait.
@@ -61,10 +64,23 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 	})
 }
 
+// withStreamOf returns a request that only the stream of an event answers.
+func withStreamOf(last *s2.EventID, r *http.Request) (*http.Request, error) {
+	switch wanted := wantedID(r.Header); {
+	case last.Stream == "" || wanted == last.Stream:
+		return r, nil
+	case wanted != "":
+		return nil, s2.Errorf(s2.CodeBadHeader, "If-Match and Last-Event-ID name different streams: send one of them")
+	}
+	r = r.Clone(r.Context())
+	r.Header.Set("If-Match", last.Stream)
+	return r, nil
+}
+
 // readHere serves a read from a stream that this server leads.
 func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s openStream, ask s2.Read, e s2.Encoding) (_ forward.Rest, err error) {
 	answer := forward.NewReadWriter(w, r)
-	ctx, out := r.Context(), h.newOutput(answer, r, e)
+	ctx, out := r.Context(), h.newOutput(answer, r, e, s.ID())
 	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: h.countRead(at, out), cost: 4}
 	d.single = e.Media == s2.JSON || e.Media == s2.Protobuf
 	d.headOnly = r.Method == http.MethodHead && !d.single // A batch is read all the same, for its length.

@@ -118,7 +118,7 @@ func TestEvents(t *testing.T) {
 	s.creates("x")
 	s.appends("x", "a", "b", "c")
 	e := s.events("x/records?seq_num=0&count=5&wait=60")
-	if got := e.next(); !strings.HasPrefix(got, `event: batch id: 2,3,27 data: {"records":[{"seq_num":0,`) {
+	if got := e.next(); !strings.HasPrefix(got, `event: batch id: 2,3,27,1 data: {"records":[{"seq_num":0,`) {
 		t.Error(got)
 	}
 	for range 2 {
@@ -130,7 +130,7 @@ func TestEvents(t *testing.T) {
 	var got string
 	for got = e.next(); strings.HasPrefix(got, "event: ping"); got = e.next() {
 	}
-	if !strings.HasPrefix(got, "event: batch id: 4,5,45 ") { // The bound counts what came before and after the wait.
+	if !strings.HasPrefix(got, "event: batch id: 4,5,45,1 ") { // The bound counts what came before and after the wait.
 		t.Error(got)
 	}
 	if got := e.next() + e.next(); got != "data: [DONE]" {
@@ -139,7 +139,7 @@ func TestEvents(t *testing.T) {
 
 	// A client that was cut off goes on after what it has seen, within the same bounds.
 	e = s.events("x/records?seq_num=0&count=5", "Last-Event-ID", "2,3,27")
-	if got := e.next(); !strings.HasPrefix(got, `event: batch id: 4,5,45 data: {"records":[{"seq_num":3,`) {
+	if got := e.next(); !strings.HasPrefix(got, `event: batch id: 4,5,45,1 data: {"records":[{"seq_num":3,`) {
 		t.Error(got)
 	}
 	if got := e.next(); got != "data: [DONE]" {
@@ -152,6 +152,14 @@ func TestEvents(t *testing.T) {
 	s.does("GET", "/streams/x/records?seq_num=0", "", 400, "bad_header", append(sse, "4,5")...)
 	s.does("GET", "/streams/x/records?seq_num=0", "", 416, `"tail"`, append(sse, "18446744073709551615,1,9")...)
 	s.does("GET", "/streams/x/records?seq_num=9", "", 416, `"tail"`, sse[:2]...)
+
+	// An id does not resume a read in another stream of the name.
+	s.does("GET", "/streams/x/records?seq_num=0&count=5", "", 200, `"seq_num":3`, append(sse, "2,3,27,1")...)
+	s.does("DELETE", "/streams/x", "", 202, "")
+	s.creates("x")
+	s.appends("x", "a", "b", "c", "d", "e")
+	s.does("GET", "/streams/x/records?seq_num=0&count=5", "", 404, "stream_not_found", append(sse, "2,3,27,1")...)
+	s.does("GET", "/streams/x/records?seq_num=0&count=5", "", 400, "different streams", append(sse, "2,3,27,1", "If-Match", "2")...)
 }
 
 // A batch renews the wait, a ping does not.

@@ -20,6 +20,7 @@ type EventID struct {
 	SeqNum uint64 // of the last record
 	Count  uint64 // records since the read began
 	Bytes  uint64 // their metered bytes
+	Stream string // the id of their stream, so that no read resumes in a successor; "": any
 }
 
 func (id EventID) String() string { return string(id.appendTo(nil)) }
@@ -27,7 +28,10 @@ func (id EventID) String() string { return string(id.appendTo(nil)) }
 func (id EventID) appendTo(b []byte) []byte {
 	b = append(strconv.AppendUint(b, id.SeqNum, 10), ',')
 	b = append(strconv.AppendUint(b, id.Count, 10), ',')
-	return strconv.AppendUint(b, id.Bytes, 10)
+	if b = strconv.AppendUint(b, id.Bytes, 10); id.Stream != "" {
+		b = append(append(b, ','), id.Stream...)
+	}
+	return b
 }
 
 // LastEventID returns what a client sends back; nil: it sends nothing.
@@ -38,8 +42,10 @@ func LastEventID(h http.Header) (*EventID, error) {
 	}
 	var id EventID
 	fields := strings.Split(header, ",")
-	if len(fields) != 3 {
-		return nil, Errorf(CodeBadHeader, "Last-Event-ID is %.80q: it must be three numbers, as the events have them", header)
+	if len(fields) == 4 {
+		id.Stream = fields[3]
+	} else if len(fields) != 3 {
+		return nil, Errorf(CodeBadHeader, "Last-Event-ID is %.80q: it must be the id of an event", header)
 	}
 	for i, n := range []*uint64{&id.SeqNum, &id.Count, &id.Bytes} {
 		var err error

@@ -104,7 +104,7 @@ func TestTheLastEventAClientSaw(t *testing.T) {
 	if id, err := LastEventID(headers("Last-Event-ID", "18446744073709551615,2,3")); err != nil || !cmp.Equal(id, want) {
 		t.Errorf("%v, %v", id, err)
 	}
-	for _, bad := range []string{"1", "1,2", "1,2,3,4", "1,2,", "a,2,3", "-1,2,3", "18446744073709551616,2,3"} {
+	for _, bad := range []string{"1", "1,2", "1,2,3,4,5", "1,2,", "a,2,3", "-1,2,3", "18446744073709551616,2,3"} {
 		_, err := LastEventID(headers("Last-Event-ID", bad))
 		wantCode(t, bad, err, CodeBadHeader)
 	}

@@ -104,7 +104,8 @@ func (r Read) Unary() Read {
 // Resume is the read as it goes on after the last event that a client saw. What
 // came before counts for the bounds.
 func (r Read) Resume(last EventID) Read {
-	r.From, r.Start, r.had = FromSeqNum, next(last.SeqNum), last
+	r.From, r.Start = FromSeqNum, next(last.SeqNum)
+	r.had = EventID{SeqNum: last.SeqNum, Count: last.Count, Bytes: last.Bytes}
 	return r
 }
 

@@ -112,27 +112,33 @@ func (u *user) readPages(t *topic) {
 func (u *user) read(t *topic, at *node, ask s2.Read, media s2.Media) *reading {
 	d := &reading{ask: ask, media: media, began: time.Now()}
 	q := request{method: http.MethodGet, basin: t.basin, to: at, header: []string{"Accept", media.ContentType(), "S2-Format", "base64"}}
+	resumes := false
 	switch {
 	case media == s2.Session:
 		q.header = []string{"Content-Type", media.ContentType()}
 	case media == s2.JSON && u.oneIn(2):
 		d.raw, q.header = true, nil
 	case media == s2.Events && ask.From == s2.FromSeqNum && ask.Start > 0 && u.oneIn(2):
-		ask = d.resume()
-		q.header = append(q.header, "Last-Event-ID", d.lastEvent())
+		ask, resumes = d.resume(), true
 	}
 	q.path, q.header = u.streamPath(t.name)+"/records?"+ask.Query().Encode(), append(q.header, "Accept-Encoding", u.drawCompression().String())
 	if ask.Wait != nil && ask.Count == nil {
 		q.patience = *ask.Wait
 	}
 	wanted := pick(u.rng, 0, 0, 0, u.r.streamOf(t))
-	if wanted != 0 {
+	switch {
+	case resumes && wanted != 0:
+		q.header = append(q.header, "Last-Event-ID", fmt.Sprint(d.lastEvent(), ",", wanted))
+	case resumes:
+		q.header = append(q.header, "Last-Event-ID", d.lastEvent())
+	case wanted != 0:
 		q.header = append(q.header, "If-Match", fmt.Sprint(wanted))
 	}
 	x := u.send(q)
 	u.require(x.err != nil || wanted == 0 || x.stream == wanted, "%s: it names stream %d, and gets %d", x.what, wanted, x.stream)
 	defer x.close()
 	if d.err = x.err; d.err == nil {
+		d.stream = x.stream
 		d.err = d.receive(x.body)
 	}
 	d.ended = time.Now()
@@ -271,7 +277,7 @@ func (d *reading) receiveLines(body *bufio.Reader) error {
 		case event == "error":
 			err = eventError(value)
 		default:
-			if err = takeJSON[[]byte](d, value); event == "batch" && id != d.lastEvent() {
+			if err = takeJSON[[]byte](d, value); event == "batch" && id != fmt.Sprint(d.lastEvent(), ",", d.stream) {
 				err = malformed(fmt.Errorf("event %s has the id %s", d.lastEvent(), id))
 			}
 		}
