@@ -26,6 +26,9 @@ type undoing struct {
 
 func (u *undoing) call(succeeds bool, says string, args ...string) string {
 	u.t.Helper()
+	if i := slices.Index(args, "--server"); i >= 0 { // A printed command names a server that may be gone.
+		args = slices.Delete(slices.Clone(args), i, i+2)
+	}
 	return u.run(succeeds, says, append(args, "--server", u.server.URL)...)
 }
 
@@ -99,6 +102,9 @@ func (u *undoing) undoMistakes(wait time.Duration) {
 		u.run(true, "4 records", m.undo...)
 		u.run(true, "the target already had 4 records", m.undo...)
 		s := api.Stream(m.toBasin, m.toStream)
+		if m.basin == plain {
+			s = s.WithoutKey()
+		}
 		config, err := s.Config(ctx)
 		must(t, err)
 		if got := u.records(api, m.toBasin, m.toStream); !reflect.DeepEqual(got, m.want) || config.RetentionPolicy.AgeSecs != 0 {

@@ -169,7 +169,7 @@ func (j *journey) absorbedEnd() uint64 {
 
 // noteSlot finds the batches in a slot.
 func (l *ledger) noteSlot(c *world.Change) {
-	star, epoch, slot, badKey := keys.ParseSlot(c.Key)
+	star, epoch, _, badKey := keys.ParseSlot(c.Key)
 	tail, err := format.ParseTail(c.Object.Tail(c.Object.Size()), c.Object.Size())
 	if err != nil || badKey != nil {
 		return

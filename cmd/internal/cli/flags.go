@@ -100,7 +100,9 @@ func rewriterOf(f *pflag.Flag) func(string) (string, error) {
 		}
 	case kind == "bool":
 		return rewriteBool
-	case strings.HasSuffix(f.Name, "listen"):
+	case f.Name == "listen": // Its scheme says that plain HTTP is meant.
+		return func(s string) (string, error) { return human.Address(s), nil }
+	case strings.HasSuffix(f.Name, "-listen"):
 		return func(s string) (string, error) { return strings.TrimPrefix(human.Address(s), "http://"), nil }
 	case f.Name == "s3" || f.Name == "object-cache-instances":
 		return func(s string) (_ string, err error) {

@@ -126,9 +126,9 @@ func runOnce(ctx context.Context, c daemon.Config, o Options) (err error) {
 func Needed(m format.Membership) bool { return m.Finished() < format.Newest() }
 
 // Local prepares the cluster of a data directory, whose stores were just started: it makes the
-// cluster if there is none, and upgrades it if that is needed.
-func Local(ctx context.Context, c daemon.Config, report func(line string)) error {
-	m, err := daemon.Init(ctx, c, daemon.InitOptions{Name: LocalName})
+// cluster if there is none, unless refuseNew says why not, and upgrades it if that is needed.
+func Local(ctx context.Context, c daemon.Config, refuseNew error, report func(line string)) error {
+	m, err := daemon.Init(ctx, c, daemon.InitOptions{Name: LocalName, RefuseNew: refuseNew})
 	if errors.Is(err, daemon.ErrFormat0) || err == nil && Needed(m) {
 		return Run(ctx, c, Options{Offline: true, Report: report, Sync: SyncFiles})
 	}

@@ -121,7 +121,7 @@ func (s *seedCluster) drawSlot() string {
 
 // without returns the configuration of a command that does not find an object.
 func (s *seedCluster) without(key string) daemon.Config {
-	config, view := s.config, *s.bucket
+	config, view := s.config, &memstores.Directory{Name: s.bucket.Name, Objects: s.bucket.Objects}
 	view.Call = func(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
 		return s.bucket.Call(ctx, name, func() core.Reply {
 			defer func(text string) { view.Objects[key] = text }(view.Objects[key])
@@ -129,7 +129,7 @@ func (s *seedCluster) without(key string) daemon.Config {
 			return effect()
 		})
 	}
-	config.S3.Backend = &view
+	config.S3.Backend = view
 	return config
 }
 
