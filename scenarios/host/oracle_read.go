@@ -17,6 +17,7 @@ import (
 
 // reading is a read, and what it has brought.
 type reading struct {
+	stream  uint64 // its id, once it has answered
 	ask     s2.Read
 	media   s2.Media
 	began   time.Time
