@@ -21,7 +21,7 @@ import (
 
 // ErrTokensUndecided is wrapped by the refusal of a copy that has issued tokens. Nova must not choose for the operator:
 // a token is shown only once, and a restore consumes its copy.
-var ErrTokensUndecided = errors.New("give --issued-tokens keep or --issued-tokens revoke")
+var ErrTokensUndecided = errors.New("choose --issued-tokens keep or --issued-tokens revoke")
 
 // source is what a restore has found out about its buckets.
 type source struct {

@@ -133,6 +133,7 @@ func (c *crowd) replay(u *user) (*exchange, *reading) {
 
 // judgePart gives the model what a reader has received before it left. It takes its time, so records may be late.
 func (x *exchange) judgePart(d *reading, received io.Reader) {
+	d.stream = x.stream
 	d.err = d.receive(io.MultiReader(received, iotest.ErrReader(context.Canceled)))
 	d.ended = time.Now()
 	x.judge(func(l *ledger, w window) {
