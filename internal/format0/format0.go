@@ -1,11 +1,10 @@
 // Package format0 relates the names of the first release, which wrote format 0, to today's.
-// cmd/internal/format0 reads and migrates that format; prod/streams/internal/routes serves its routes.
+// cmd/internal/format0 reads and migrates that format.
 package format0
 
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"strings"
 
 	"nova/internal/s2name"
 )
@@ -33,17 +32,6 @@ func Basin(bucket string) string {
 		}
 	}
 	return hashed(bucket)
-}
-
-// Bucket returns a bucket that Basin maps to basin: the original one, unless its name was hashed.
-func Bucket(basin string) string {
-	decoded, _ := hex.DecodeString(strings.TrimPrefix(basin, hexPrefix)) // A wrong guess fails the check below.
-	for _, bucket := range []string{defaultBucket, string(decoded), strings.TrimPrefix(basin, plainPrefix)} {
-		if Basin(bucket) == basin {
-			return bucket
-		}
-	}
-	return basin
 }
 
 // Stream returns today's name of a stream: its own, unless the S2 API forbids that name.

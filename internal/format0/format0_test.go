@@ -10,8 +10,8 @@ import (
 
 func TestBucketsKeepTheirNames(t *testing.T) {
 	for bucket, basin := range map[string]string{"default": "nova-default", "telemetry": "telemetry", "logs": "format0-logs", "A_b": "format0x-415f62"} {
-		if Basin(bucket) != basin || Bucket(basin) != bucket {
-			t.Errorf("%q maps to %q, and %q back to %q", bucket, Basin(bucket), basin, Bucket(basin))
+		if Basin(bucket) != basin {
+			t.Errorf("%q maps to %q", bucket, Basin(bucket))
 		}
 	}
 }
@@ -19,7 +19,7 @@ func TestBucketsKeepTheirNames(t *testing.T) {
 func TestEveryNameBecomesValid(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name := string(rapid.SliceOfN(rapid.Byte(), 1, 1024).Draw(t, "name"))
-		if basin := Basin(name); s2name.CheckBasin(basin) != nil || Basin(Bucket(basin)) != basin || s2name.CheckStream(Stream(name)) != nil {
+		if basin := Basin(name); s2name.CheckBasin(basin) != nil || s2name.CheckStream(Stream(name)) != nil {
 			t.Fatalf("basin %q, stream %q", basin, Stream(name))
 		}
 	})

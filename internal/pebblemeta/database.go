@@ -133,8 +133,8 @@ func (d *Database) checkDisk() error {
 	return nil
 }
 
-// MemberSpace returns the size of the rows. The store has no alarm: it never refuses a write for its quota.
-func (d *Database) MemberSpace(context.Context) (_ uint64, space core.Space, alarm bool, err error) {
+// Space returns the size of the rows. The store has no alarm: it never refuses a write for its quota.
+func (d *Database) Space(context.Context) (_ uint64, space core.Space, alarm bool, err error) {
 	v, err := d.views.newest()
 	if err != nil {
 		return 0, space, false, err

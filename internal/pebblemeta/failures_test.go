@@ -175,7 +175,7 @@ func TestAFailedReadIsUnknown(t *testing.T) {
 		},
 		"deletes": func(db *Database) (bool, error) {
 			reply, failed := db.Txn(ctx, []core.Write{core.Del(counterKey), core.DelRange("row/", "row0")})
-			_, space, _, err := db.MemberSpace(ctx)
+			_, space, _, err := db.Space(ctx)
 			if failed != nil {
 				return reply.Outcome == core.Unknown && space.InUse == sizeOfRows(rows), failed
 			}

@@ -230,7 +230,7 @@ func (c *comparison) compare(t *rapid.T) {
 	page, err := c.db.Scan(context.Background(), "", "", 99)
 	check(t, err)
 	c.mustEqual(t, core.Scan("a", afterAllKeys, 99), page, c.model.Meta.Rev())
-	if _, space, _, err := c.db.MemberSpace(context.Background()); space.InUse != sizeOfRows(page.Rows) {
+	if _, space, _, err := c.db.Space(context.Background()); space.InUse != sizeOfRows(page.Rows) {
 		t.Fatalf("the size is %d, want %d: %v", space.InUse, sizeOfRows(page.Rows), err)
 	}
 	var changed []core.Row

@@ -246,7 +246,7 @@ func (w *workload) prefix(db *Database) (revision int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	_, space, _, err := db.MemberSpace(context.Background())
+	_, space, _, err := db.Space(context.Background())
 	if err != nil {
 		return 0, err
 	}

@@ -286,7 +286,7 @@ func TestTheDiskIsMeasuredAtTheFolderAndLeavesTheQuotaAlone(t *testing.T) {
 	}))
 	awaitIdle(db)
 	disk.leave(1 << 20)
-	_, space, _, err := db.MemberSpace(t.Context())
+	_, space, _, err := db.Space(t.Context())
 	if got := db.Disk(); err != nil || space.Quota != db.config.Quota || got == (exec.MetastoreDisk{}) || got.Admit() == nil {
 		t.Errorf("the space is %+v, and the disk %+v: %v", space, got, err)
 	}

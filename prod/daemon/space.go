@@ -18,22 +18,11 @@ import (
 // that was opened only to look.
 func (c *Cluster) Space() (_ core.Space, full bool) { return c.pressure.Space(), c.pressure.Full() }
 
-// sized is another program's database that reports its size as release 0.5 asked for it.
-type sized interface {
-	Space(ctx context.Context) (space core.Space, alarm bool, err error)
-}
-
 // watchSpace samples etcd's size, and the memory of an embedded one, until the cluster is closed.
 func (c *Cluster) watchSpace(quota int64, heap func() int64) {
 	var source pressure.Source
-	switch meta := c.meta.(type) {
-	case exec.MeasuredDatabase:
-		source = meta.MemberSpace
-	case sized:
-		source = func(ctx context.Context) (uint64, core.Space, bool, error) {
-			space, alarm, err := meta.Space(ctx)
-			return 0, space, alarm, err
-		}
+	if meta, ok := c.meta.(exec.MeasuredDatabase); ok {
+		source = meta.Space
 	}
 	c.background.Go(func() { c.pressure.Run(c.life, source, quota, c.Log) })
 	if c.embedsMetastore {

@@ -215,7 +215,7 @@ func BenchmarkAppendsWhileAMemberIsCutOff(b *testing.B) {
 						return err
 					}
 				}
-				stream, err := service.Open(ctx, front.Address{Basin: basin, Stream: name}, front.ToAppend)
+				stream, _, err := service.Resolve(ctx, front.Request{At: front.Address{Basin: basin, Stream: name}, Purpose: front.ToAppend})
 				if err != nil {
 					return err
 				}

@@ -13,13 +13,7 @@ import (
 
 // Space asks one member how full it is, and whether etcd's space alarm is raised. Quota is 0 if
 // the member reports none. Unlike Health it opens no connection, so it can be called every second.
-func (d Database) Space(ctx context.Context) (space core.Space, alarm bool, err error) {
-	_, space, alarm, err = d.MemberSpace(ctx)
-	return space, alarm, err
-}
-
-// MemberSpace is Space with the id of the member that has answered.
-func (d Database) MemberSpace(ctx context.Context) (member uint64, space core.Space, alarm bool, err error) {
+func (d Database) Space(ctx context.Context) (member uint64, space core.Space, alarm bool, err error) {
 	r, err := d.status(ctx)
 	if err != nil {
 		return 0, space, false, fmt.Errorf("ask etcd for its size: %w", err)

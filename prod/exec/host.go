@@ -55,8 +55,8 @@ var ErrNoDatabase = errors.New("the schema holds no cluster")
 // Database, a process neither holds appends back before it is full, nor reports to nova status.
 type MeasuredDatabase interface {
 	Database
-	// MemberSpace says how full the member is that answers, and whether it refuses puts. Quota 0: it reports none.
-	MemberSpace(ctx context.Context) (member uint64, space core.Space, alarm bool, err error)
+	// Space says how full the member is that answers, and whether it refuses puts. Quota 0: it reports none.
+	Space(ctx context.Context) (member uint64, space core.Space, alarm bool, err error)
 	// Follow calls changed with all writes to [from, end) after a revision: in order, and those of one
 	// transaction together. A deleted row has revision 0. It returns when it cannot go on, or ctx ends.
 	Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row))

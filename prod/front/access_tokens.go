@@ -13,16 +13,12 @@ import (
 
 // AccessTokens is a Service that stores access tokens. With any other, their routes answer 501.
 type AccessTokens interface {
-	IssueToken(ctx context.Context, info s2.TokenInfo) (token string, err error)
+	// IssueToken stores a token, which belongs to its issuer's tenant unless that is nil.
+	IssueToken(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (token string, err error)
 	ListTokens(ctx context.Context, l s2.List) (s2.TokenList, error)
 	RevokeToken(ctx context.Context, id string) error
 	// TokenRights returns what an issued token allows. It is called for every request and batch.
 	TokenRights(ctx context.Context, token string) (Rights, error)
-}
-
-// tenantTokens is an AccessTokens whose tokens can belong to their issuer's tenant.
-type tenantTokens interface {
-	IssueTokenWithin(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (token string, err error)
 }
 
 // tokenStore returns the store of tokens, and the rights of a request's sender.
@@ -47,12 +43,7 @@ func (h *handler) issueToken(w http.ResponseWriter, r *http.Request) error {
 	if ask, err = rights.Delegate(ask, time.Now()); err != nil {
 		return err
 	}
-	var token string
-	if within, ok := store.(tenantTokens); ok && rights.Tenant != nil {
-		token, err = within.IssueTokenWithin(r.Context(), ask, rights.Tenant)
-	} else {
-		token, err = store.IssueToken(r.Context(), ask)
-	}
+	token, err := store.IssueToken(r.Context(), ask, rights.Tenant)
 	rights.Audit(h.Log, r, s2.OpIssueToken, err, slog.String("id", ask.ID))
 	if err != nil {
 		return err

@@ -54,7 +54,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	q.Batch, q.OnlyBatch, q.body = &in, true, body
-	return h.repeating(w, r, q, func(s openStream) error {
+	return h.repeating(w, r, q, func(s Stream) error {
 		appender, err := h.appender(r, &q, s)
 		if err != nil {
 			return err
@@ -85,7 +85,7 @@ func meteredSize(in *s2.AppendInput) (size int) {
 }
 
 // appender begins the appends of a request. Usage counts their plaintext.
-func (h *handler) appender(r *http.Request, q *request, s openStream) (Appender, error) {
+func (h *handler) appender(r *http.Request, q *request, s Stream) (Appender, error) {
 	encryption, err := encryptionOf(r, q.At, s)
 	if err != nil {
 		return nil, err

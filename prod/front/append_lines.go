@@ -15,7 +15,7 @@ import (
 
 // appendLines takes a body of lines, which may go on and on. What has arrived is appended while
 // the client sends more.
-func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, q request, s openStream) error {
+func (h *handler) appendLines(w http.ResponseWriter, r *http.Request, q request, s Stream) error {
 	appender, err := h.appender(r, &q, s)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ const maxPending = 1024
 // request is appended.
 type pending struct {
 	promise      Promise
-	acknowledged func() bool // of a session's batch; see resolve.Details
+	acknowledged func() bool // of a session's batch; see Stream.LastBatch
 	records      uint64
 	err          error
 }
@@ -38,7 +38,7 @@ func (p pending) wait(ctx context.Context) (s2.AppendAck, error) {
 
 // appendSession takes frames of batches and answers each with a frame, in order, while more
 // come in. The first error ends the session.
-func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q request, s openStream) error {
+func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q request, s Stream) error {
 	appender, err := h.appender(r, &q, s)
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ type frameTaker struct {
 	at         Address
 	token      string // its name
 	from       *sender
-	stream     openStream
+	stream     Stream
 	to         Appender
 	onTheirWay chan *pending // is closed at the end
 	body       io.Reader

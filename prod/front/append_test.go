@@ -194,9 +194,9 @@ type undecidedAppender struct {
 	batches int
 }
 
-func (u undecided) Open(ctx context.Context, at front.Address, p front.Purpose) (front.Stream, error) {
-	s, err := u.Service.Open(ctx, at, p)
-	return undecidedStream{s}, err
+func (u undecided) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
+	s, to, err := u.Service.Resolve(ctx, q)
+	return undecidedStream{s}, to, err
 }
 
 func (u undecidedStream) Appender(ctx context.Context) front.Appender {

@@ -108,14 +108,13 @@ func (f *meteredFront) fill(stream string, in *s2.AppendInput) string {
 	return fmt.Sprintf("%s?tail_offset=%d&count=%[2]d", path, len(in.Records))
 }
 
-func (f *meteredFront) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
-	s, err := f.Service.Open(ctx, at, purpose)
-	return meteredStream{s, s.(front.Encryptable), f}, err
+func (f *meteredFront) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
+	s, to, err := f.Service.Resolve(ctx, q)
+	return meteredStream{s, f}, to, err
 }
 
 type meteredStream struct {
 	front.Stream
-	front.Encryptable
 	front *meteredFront
 }
 

@@ -23,9 +23,9 @@ type held struct {
 	until <-chan struct{}
 }
 
-func (h held) Open(ctx context.Context, at front.Address, p front.Purpose) (front.Stream, error) {
+func (h held) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
 	<-h.until
-	return h.Service.Open(ctx, at, p)
+	return h.Service.Resolve(ctx, q)
 }
 
 // direct carries a request to the handler of its host, without a network.

@@ -53,9 +53,9 @@ type slowStream struct{ front.Stream }
 
 type slowAppender struct{ front.Appender }
 
-func (s slowAcks) Open(ctx context.Context, at front.Address, p front.Purpose) (front.Stream, error) {
-	stream, err := s.Service.Open(ctx, at, p)
-	return slowStream{stream}, err
+func (s slowAcks) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
+	stream, to, err := s.Service.Resolve(ctx, q)
+	return slowStream{stream}, to, err
 }
 
 func (s slowStream) Appender(ctx context.Context) front.Appender {

@@ -73,7 +73,7 @@ func TestTheOtherStarIsAway(t *testing.T) {
 // silence breaks every connection off.
 type silence struct{ front.Service }
 
-func (silence) Open(context.Context, front.Address, front.Purpose) (front.Stream, error) {
+func (silence) Resolve(context.Context, front.Request) (front.Stream, *front.Destination, error) {
 	panic(http.ErrAbortHandler)
 }
 

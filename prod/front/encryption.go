@@ -9,15 +9,8 @@ import (
 	"nova/prod/s2"
 )
 
-// Encryptable is a Stream that may be encrypted. The front then encrypts what it appends, and
-// decrypts what it reads: the Service, and all that lies behind it, sees neither key nor plaintext.
-type Encryptable interface {
-	// Cipher is s2.AES256GCM, or "" for a plain stream.
-	Cipher() string
-}
-
 // encryptionOf returns the encryption of a stream under a request's key; nil for a plain stream.
-func encryptionOf(r *http.Request, at Address, s openStream) (*encrypt.Stream, error) {
+func encryptionOf(r *http.Request, at Address, s Stream) (*encrypt.Stream, error) {
 	key, err := s2.RequestKey(r.Header, s.Cipher())
 	if key == nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 
 // withStreamForBody is withStream for lines or a session. It creates a stream only once it has seen the
 // first batch, except for a session of unknown length: that client may wait for the answer first.
-func (h *handler) withStreamForBody(w http.ResponseWriter, r *http.Request, q request, serve func(openStream) error) error {
+func (h *handler) withStreamForBody(w http.ResponseWriter, r *http.Request, q request, serve func(Stream) error) error {
 	q.Unread = r.ContentLength > 0 || r.ContentLength < 0 && q.media != s2.Session
 	if err := h.withStream(w, r, q, serve); !errors.Is(err, resolve.ErrUnread) {
 		return err

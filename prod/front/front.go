@@ -21,7 +21,6 @@ import (
 	"nova/prod/budget"
 	"nova/prod/front/internal/forward"
 	"nova/prod/internal/access"
-	"nova/prod/internal/resolve"
 	"nova/prod/internal/roster"
 	"nova/prod/s2"
 )
@@ -49,11 +48,6 @@ type Config struct {
 	Roster *roster.Roster
 	// Tenants counts and limits the holders of issued tokens; package wiring sets it. nil: no limits.
 	Tenants *access.Tenants
-	// Resolver opens a stream, or says where to forward its request; streams.NewHandler sets it.
-	// nil: Service.Open does.
-	Resolver interface {
-		Resolve(context.Context, resolve.Request) (openStream, *resolve.Destination, error)
-	}
 }
 
 // Memory is the pools from which clients draw what they hold. A pool that is nil gets the size
@@ -109,9 +103,6 @@ func newHandler(c Config) *handler {
 	}
 	if c.Stars == nil {
 		c.Stars = forward.NewTransport()
-	}
-	if c.Resolver == nil {
-		c.Resolver = serviceResolver{c.Service}
 	}
 	c.Location, c.Roster = cmp.Or(c.Location, DefaultLocation), cmp.Or(c.Roster, roster.Solitary())
 	c.Tenants = cmp.Or(c.Tenants, &access.Tenants{})

@@ -139,17 +139,17 @@ type pairService struct {
 	name string
 }
 
-func (s pairService) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+func (s pairService) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
 	p := s.pair
 	p.mu.Lock()
 	switch {
 	case p.leader != s.name:
 		defer p.mu.Unlock()
-		return nil, &front.Elsewhere{URL: "http://" + p.leader}
+		return nil, &front.Destination{URL: "http://" + p.leader}, nil
 	case p.refusals > 0:
 		defer p.mu.Unlock()
 		p.refusals--
-		return nil, errTestMove
+		return nil, nil, errTestMove
 	}
 	term, after := p.term, p.afterOpen
 	p.afterOpen = nil
@@ -157,8 +157,8 @@ func (s pairService) Open(ctx context.Context, at front.Address, purpose front.P
 	if after != nil {
 		after()
 	}
-	stream, err := s.Service.Open(ctx, at, purpose)
-	return ledStream{stream, term}, err
+	stream, to, err := s.Service.Resolve(ctx, q)
+	return ledStream{stream, term}, to, err
 }
 
 // ledStream refuses everything once its term has ended.

@@ -11,12 +11,6 @@ import (
 	"nova/prod/s2"
 )
 
-// openStream is a stream that Config.Resolver has opened.
-type openStream = interface {
-	Stream
-	resolve.Details
-}
-
 // request is what an append, a read or a tail asks of its stream.
 type request struct {
 	resolve.Request
@@ -60,21 +54,21 @@ func (h *handler) newRequest(r *http.Request, purpose Purpose, anyOf ...s2.Op) (
 
 // withStream is one try of a request. It calls serve with the open stream, or forwards the request to
 // the server that leads the stream.
-func (h *handler) withStream(w http.ResponseWriter, r *http.Request, q request, serve func(openStream) error) error {
-	_, err := h.withStreamOrRest(w, r, q, func(s openStream) (forward.Rest, error) { return "", serve(s) })
+func (h *handler) withStream(w http.ResponseWriter, r *http.Request, q request, serve func(Stream) error) error {
+	_, err := h.withStreamOrRest(w, r, q, func(s Stream) (forward.Rest, error) { return "", serve(s) })
 	return err
 }
 
 // withStreamOrRest is withStream for a read, which may leave a rest for the stream's next leader.
-func (h *handler) withStreamOrRest(w http.ResponseWriter, r *http.Request, q request, serve func(openStream) (forward.Rest, error)) (forward.Rest, error) {
+func (h *handler) withStreamOrRest(w http.ResponseWriter, r *http.Request, q request, serve func(Stream) (forward.Rest, error)) (forward.Rest, error) {
 	q.Header, q.WantedID = r.Header, wantedID(r.Header)
-	s, to, err := h.Resolver.Resolve(r.Context(), q.Request)
+	s, to, err := h.Service.Resolve(r.Context(), q.Request)
 	if to != nil {
 		if rest, err := h.forwarder.Send(w, r, *to, q.body); !errors.As(err, &forward.RefusedError{}) {
 			return rest, err
 		}
 		h.peers.Refused(to.URL)
-		if s, to, err = h.Resolver.Resolve(r.Context(), q.Request); to != nil {
+		if s, to, err = h.Service.Resolve(r.Context(), q.Request); to != nil {
 			return h.forwarder.Send(w, r, *to, q.body)
 		}
 	}
@@ -117,7 +111,7 @@ func (h *handler) tail(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return h.repeating(w, r, q, func(s openStream) error {
+	return h.repeating(w, r, q, func(s Stream) error {
 		tail, err := s.Tail(r.Context())
 		if err == nil {
 			h.answer(w, r, http.StatusOK, s2.JSON, s2.Tail{Tail: tail}.Encode())

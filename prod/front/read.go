@@ -57,7 +57,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 	q.Try, q.Read = try, &ask
 	allowed, stop := h.whileAllowed(r, s2.OpRead) // This ends only a read that is served here: another star says why it ends one.
 	defer stop()
-	return h.withStreamOrRest(w, r, q, func(s openStream) (forward.Rest, error) {
+	return h.withStreamOrRest(w, r, q, func(s Stream) (forward.Rest, error) {
 		ctx, done := budget.Recallable(budget.Within(allowed, budget.MaxWait))
 		defer done()
 		return h.readHere(w, r.WithContext(ctx), q.At, s, ask, e)
@@ -78,7 +78,7 @@ func withStreamOf(last *s2.EventID, r *http.Request) (*http.Request, error) {
 }
 
 // readHere serves a read from a stream that this server leads.
-func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s openStream, ask s2.Read, e s2.Encoding) (_ forward.Rest, err error) {
+func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s Stream, ask s2.Read, e s2.Encoding) (_ forward.Rest, err error) {
 	answer := forward.NewReadWriter(w, r)
 	ctx, out := r.Context(), h.newOutput(answer, r, e, s.ID())
 	d := &reading{dataOnly: e.Media == s2.Text, h: h, stream: s, ask: ask, bounds: ask.Gather(), out: h.countRead(at, out), cost: 4}
@@ -129,7 +129,7 @@ func (h *handler) readHere(w http.ResponseWriter, r *http.Request, at Address, s
 // the records come from.
 type reading struct {
 	h      *handler
-	stream openStream
+	stream Stream
 	ask    s2.Read
 	bounds *s2.Gatherer
 	out    output

@@ -53,7 +53,7 @@ func (t *tries) await(h *handler, r *http.Request) bool {
 }
 
 // repeating makes the tries of a request that has one short answer, and whose body has been read.
-func (h *handler) repeating(w http.ResponseWriter, r *http.Request, q request, serve func(openStream) error) error {
+func (h *handler) repeating(w http.ResponseWriter, r *http.Request, q request, serve func(Stream) error) error {
 	for t := (tries{}); ; forgetStream(w.Header()) {
 		q.Try = t.begin(r)
 		err := h.withStream(w, r, q, serve)

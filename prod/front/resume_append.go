@@ -11,14 +11,14 @@ import (
 )
 
 // bodyServer serves one try of a session or of lines here. It replaces the request's body.
-type bodyServer func(http.ResponseWriter, *http.Request, request, openStream) error
+type bodyServer func(http.ResponseWriter, *http.Request, request, Stream) error
 
 // appendAcrossLeaders serves a session or a body of lines for a stream that may move meanwhile. After
 // hot_server no batch is appended that was not acknowledged, so the next try begins with the first of them.
 func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q request, serve bodyServer) error {
 	if r.Body == http.NoBody {
 		duplex.Enable(w, r)
-		return h.repeating(w, r, q, func(s openStream) error { return serve(w, new(*r), q, s) })
+		return h.repeating(w, r, q, func(s Stream) error { return serve(w, new(*r), q, s) })
 	}
 	source, done, err := h.admitToWindow(r, &q)
 	if err != nil {
@@ -74,7 +74,7 @@ func (h *handler) tryAppends(out *appendAnswer, r *http.Request, q request, serv
 			try.Header.Set(streamIDHeader, out.stream)
 		}
 		duplex.Enable(out, try) // The client may get an answer before it has sent everything.
-		err := out.failure(h.withStreamForBody(out, try, q, func(s openStream) error { return serve(out, try, q, s) }))
+		err := out.failure(h.withStreamForBody(out, try, q, func(s Stream) error { return serve(out, try, q, s) }))
 		if resumed && (s2.HasCode(err, s2.CodeStreamNotFound) || s2.HasCode(err, s2.CodeBasinDeletionPending)) {
 			return s2.Errorf(s2.CodeHotServer, "the stream has just been deleted, so nothing more was appended")
 		}

@@ -10,7 +10,7 @@ import (
 	"nova/prod/s2"
 )
 
-type streamOne struct{ openStream }
+type streamOne struct{ Stream }
 
 func (streamOne) ID() string { return "1" }
 

@@ -16,8 +16,8 @@ import (
 
 type limited struct{ front.Service }
 
-func (limited) Open(context.Context, front.Address, front.Purpose) (front.Stream, error) {
-	return nil, s2.Errorf(s2.CodeRateLimited, "no room")
+func (limited) Resolve(context.Context, front.Request) (front.Stream, *front.Destination, error) {
+	return nil, nil, s2.Errorf(s2.CodeRateLimited, "no room")
 }
 
 func TestARateLimitSaysWhenToRetry(t *testing.T) {

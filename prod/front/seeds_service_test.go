@@ -53,7 +53,7 @@ func (v seedService) TokenRights(ctx context.Context, token string) (front.Right
 	return rights, err
 }
 
-func (v seedService) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+func (v seedService) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
 	s := v.seed
 	s.Lock()
 	defer s.Unlock()
@@ -61,22 +61,22 @@ func (v seedService) Open(ctx context.Context, at front.Address, purpose front.P
 		s.Unlock()
 		err := wait.Sleep(ctx, 100*time.Millisecond)
 		if s.Lock(); err != nil {
-			return nil, errTestMove
+			return nil, nil, errTestMove
 		}
 	}
 	if s.leader != v.index {
-		return nil, &front.Elsewhere{URL: "http://" + string(rune('a'+s.leader))}
+		return nil, &front.Destination{URL: "http://" + string(rune('a'+s.leader))}, nil
 	}
-	stream, err := v.Service.Open(ctx, at, purpose)
+	stream, to, err := v.Service.Resolve(ctx, q)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	s.open++
-	open := &seedStream{Stream: ledStream{stream, s.term}, seed: s, name: at.Stream, term: s.term}
+	open := &seedStream{Stream: ledStream{stream, s.term}, seed: s, name: q.At.Stream, term: s.term}
 	if s.key != nil {
-		return encryptedStream{open}, nil
+		return encryptedStream{open}, to, nil
 	}
-	return open, nil
+	return open, to, nil
 }
 
 type seedStream struct {

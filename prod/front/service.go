@@ -4,7 +4,6 @@ package front
 
 import (
 	"context"
-	"fmt"
 
 	"nova/prod/internal/resolve"
 	"nova/prod/s2"
@@ -16,10 +15,9 @@ type Service interface {
 	Basins
 	Streams
 
-	// Open finds a stream, for one request. The basin may have it created for the purpose, with
-	// NewStreamConfig(ctx), unless CheckNewStream refuses. If another star has to serve the stream,
-	// the error is an *Elsewhere.
-	Open(ctx context.Context, at Address, purpose Purpose) (Stream, error)
+	// Resolve opens a stream for one request, or says which server has to serve it. The basin may have the stream
+	// created for the purpose, with q.NewConfig, unless q.CheckNew refuses.
+	Resolve(ctx context.Context, q Request) (Stream, *Destination, error)
 }
 
 // Address names a stream by its fields Basin and Stream.
@@ -33,10 +31,11 @@ const (
 	ToAppend
 )
 
-// Elsewhere says which star serves a stream.
-type Elsewhere struct{ URL string }
+// Request is one try to open a stream.
+type Request = resolve.Request
 
-func (e *Elsewhere) Error() string { return fmt.Sprintf("the stream is served by %s", e.URL) }
+// Destination is another server, to which a request is forwarded.
+type Destination = resolve.Destination
 
 // Peers is what a Service may implement so that requests do not wait for a star that is dead.
 type Peers interface {
@@ -45,6 +44,12 @@ type Peers interface {
 	// Gone reports whether the star at a URL has left the cluster. Requests forwarded to it end then.
 	Gone(ctx context.Context, url string) bool
 }
+
+// noPeers stands in for a Service without stars, such as that of a cluster's past.
+type noPeers struct{}
+
+func (noPeers) Refused(string)                    {}
+func (noPeers) Gone(context.Context, string) bool { return false }
 
 // Provision is what became of a request to create or to ensure something.
 type Provision string
@@ -113,14 +118,26 @@ type Stream interface {
 	// Await returns once a record has this sequence number or a higher one, or ctx has ended.
 	Await(ctx context.Context, seqNum uint64) error
 
-	Close()
-}
-
-// Pager is a Stream that fetches less if it knows how far a read will go.
-type Pager interface {
 	// Expect says that the next Read takes at most so many records and metered bytes. That Read may
 	// end at a tail that Tail has returned since the last Read.
 	Expect(records, bytes uint64)
+
+	// Cipher is s2.AES256GCM, or "" for a plain stream. The front encrypts what it appends, and decrypts what
+	// it reads: the Service, and all that lies behind it, sees neither key nor plaintext.
+	Cipher() string
+
+	// Config returns the stream's complete configuration, or the zero value if that is not known.
+	Config() s2.StreamConfig
+
+	// Keep spares the stream from delete-on-empty until it is closed, so that a quiet producer or
+	// follower does not lose it.
+	Keep()
+
+	// LastBatch returns a test, which never blocks, of whether the batch that the stream's appender has
+	// just taken is acknowledged. Its promise then returns at once.
+	LastBatch() (acknowledged func() bool)
+
+	Close()
 }
 
 // Appender appends batches to one stream, in the order in which they are given. Once one of

@@ -17,9 +17,9 @@ import (
 // slowStore is a Service that takes a second for each record that it reads.
 type slowStore struct{ front.Service }
 
-func (s slowStore) Open(ctx context.Context, at front.Address, p front.Purpose) (front.Stream, error) {
-	stream, err := s.Service.Open(ctx, at, p)
-	return slowStoreStream{stream}, err
+func (s slowStore) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
+	stream, to, err := s.Service.Resolve(ctx, q)
+	return slowStoreStream{stream}, to, err
 }
 
 type slowStoreStream struct{ front.Stream }

@@ -59,11 +59,11 @@ func (s limitedService) TokenRights(_ context.Context, token string) (front.Righ
 	return rights, nil
 }
 
-func (s limitedService) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+func (s limitedService) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
 	if !s.leads {
-		return nil, &front.Elsewhere{URL: "http://leader"}
+		return nil, &front.Destination{URL: "http://leader"}, nil
 	}
-	return s.Service.Open(ctx, at, purpose)
+	return s.Service.Resolve(ctx, q)
 }
 
 // onEveryPath runs a test in simulated time over HTTP/1 and HTTP/2, at the leader and through the other server.

@@ -46,11 +46,11 @@ func (c *counts) ByBasin(context.Context) (func(string) s2.BasinUsage, error) {
 // refusing is a service that refuses to open a stream whose name is the code of an error.
 type refusing struct{ front.Service }
 
-func (r refusing) Open(ctx context.Context, at front.Address, p front.Purpose) (front.Stream, error) {
-	if at.Stream != "a" {
-		return nil, s2.Errorf(s2.Code(at.Stream), "refused")
+func (r refusing) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
+	if q.At.Stream != "a" {
+		return nil, nil, s2.Errorf(s2.Code(q.At.Stream), "refused")
 	}
-	return r.Service.Open(ctx, at, p)
+	return r.Service.Resolve(ctx, q)
 }
 
 func TestUsageCountsWhatWasServed(t *testing.T) {

@@ -24,7 +24,7 @@ const (
 const logWarningsEvery = 10 * time.Minute
 
 // warnOfIgnored warns of the headers that have no effect on the stream that a request has opened.
-func (h *handler) warnOfIgnored(w http.ResponseWriter, q *request, s openStream) {
+func (h *handler) warnOfIgnored(w http.ResponseWriter, q *request, s Stream) {
 	at := q.At
 	if q.configIgnored {
 		w.Header().Add(s2.WarningHeader, configIgnored)
@@ -37,7 +37,7 @@ func (h *handler) warnOfIgnored(w http.ResponseWriter, q *request, s openStream)
 
 // otherConfig returns a warning if a stream is not as the request's S2-Stream-Config wants it, as when
 // a reader has created it first.
-func otherConfig(wanted s2.StreamConfig, s openStream) string {
+func otherConfig(wanted s2.StreamConfig, s Stream) string {
 	if wanted == (s2.StreamConfig{}) {
 		return ""
 	}
@@ -54,7 +54,7 @@ const keyTestRecords, keyTestWithin = 8, 5 * time.Second
 
 // hasOtherKey reports whether a request's key is known not to fit the last record below a tail.
 // That costs a read, so only an append without records asks.
-func hasOtherKey(r *http.Request, at Address, s openStream, tail uint64) (other bool) {
+func hasOtherKey(r *http.Request, at Address, s Stream, tail uint64) (other bool) {
 	encryption, err := encryptionOf(r, at, s)
 	if encryption == nil {
 		return false

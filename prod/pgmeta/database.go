@@ -137,9 +137,9 @@ func (d *Database) Close() {
 // String names the user, hosts, database and schema.
 func (d *Database) String() string { return d.name }
 
-// MemberSpace returns the size of the live rows; that of the files does not fall after deletes. The alarm
+// Space returns the size of the live rows; that of the files does not fall after deletes. The alarm
 // says that a call of this process has just failed for lack of space.
-func (d *Database) MemberSpace(ctx context.Context) (_ uint64, space core.Space, alarm bool, err error) {
+func (d *Database) Space(ctx context.Context) (_ uint64, space core.Space, alarm bool, err error) {
 	rows, err := d.call(ctx, d.reads, request{function: "state"})
 	if err != nil {
 		return 0, space, false, fmt.Errorf("ask PostgreSQL for the cluster's size: %w", err)

@@ -55,7 +55,7 @@ func testBatches(t *testing.T, s *pgtest.Server, config Config) {
 	), fmt.Sprintf("2 %s 2 3", core.Conflict))
 	equal(t, "rows within the call", c.rows(2), "a=1 b=1")
 	equal(t, "rows", c.rows(0), "a=22")
-	_, space, _, err := c.db.MemberSpace(t.Context())
+	_, space, _, err := c.db.Space(t.Context())
 	must(t, err)
 	equal(t, "space", space, core.Space{InUse: 3 + rowOverhead, Quota: DefaultQuota})
 

@@ -50,7 +50,7 @@ func testAcknowledgementsThatAreReadyShareAWrite(t *testing.T) {
 		f.eventually("all are stored", func() bool { return star.Acknowledged(id).Next == batches })
 		f.mustAppend(f.open(s, "x", front.ToAppend), text("answered after them"))
 	}}
-	NewHandler(front.Config{Service: s}, s.Session).ServeHTTP(w, r)
+	front.New(front.Config{Service: s}).ServeHTTP(w, r)
 	if w.frames != batches || w.flushes > 6 {
 		t.Errorf("%d acknowledgements in %d writes, want %d in at most 6", w.frames, w.flushes, batches)
 	}

@@ -21,7 +21,7 @@ import (
 func (f *fleet) serveHTTP(s *Service, method, path, body string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(method, "http://127.0.0.1/v1/streams"+path, strings.NewReader(body)), httptest.NewRecorder()
 	r.Header.Set("S2-Basin", basinName)
-	NewHandler(front.Config{Service: s, Stars: f.transport}, s.Session).ServeHTTP(w, r)
+	front.New(front.Config{Service: s, Stars: f.transport}).ServeHTTP(w, r)
 	return w
 }
 
@@ -120,8 +120,8 @@ func testAStreamMovesToAStarOfItsClass(t *testing.T) {
 	b, _ := f.starAt(a.Session, daemon.StarConfig{ID: "b", Class: core.Express, URL: "http://b"})
 	f.eventually("the standard star sends clients on", func() bool {
 		_, err := a.Open(t.Context(), front.Address{Basin: basinName, Stream: "x"}, front.ToAppend)
-		var elsewhere *front.Elsewhere
-		return errors.As(err, &elsewhere) && elsewhere.URL == "http://b"
+		var other elsewhere
+		return errors.As(err, &other) && other.URL == "http://b"
 	})
 	if ack := f.mustAppend(f.open(b, "x", front.ToAppend), text("two")); ack.Start.SeqNum != 1 {
 		t.Errorf("the express star goes on at %d", ack.Start.SeqNum)

@@ -148,7 +148,7 @@ func TestAReadCanLeaveAnIdleStreamWithoutALeader(t *testing.T) {
 		for _, leavesIdle := range []bool{true, false} {
 			r, w := httptest.NewRequest("GET", "http://127.0.0.1/v1/streams/s/records?seq_num=0&count=2", nil), httptest.NewRecorder()
 			r.Header = http.Header{"S2-Basin": {basinName}, "Accept": {"text/plain"}, s2.LeaveIdleHeader: {fmt.Sprint(leavesIdle)}}
-			NewHandler(front.Config{Service: s, Stars: f.transport}, s.Session).ServeHTTP(w, r)
+			front.New(front.Config{Service: s, Stars: f.transport}).ServeHTTP(w, r)
 			if w.Body.String() != "x\ny\n" || star.Leads(id) == leavesIdle {
 				t.Errorf("with %s %t: %d %q, and the stream is led: %t", s2.LeaveIdleHeader, leavesIdle, w.Code, w.Body, star.Leads(id))
 			}

@@ -50,7 +50,7 @@ func testHTTPAgainstTheModel(t *testing.T) {
 	auditor, err := f.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
 	must(t, err)
 	defer auditor.Kill()
-	url, _ := f.stores.Serve(NewHandler(front.Config{Service: service}, service.Session))
+	url, _ := f.stores.Serve(front.New(front.Config{Service: service}))
 
 	histories := 0
 	// The wrapper hides t.Deadline, which a bubble forbids.

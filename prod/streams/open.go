@@ -3,7 +3,6 @@ package streams
 import (
 	"context"
 	"errors"
-	"net/http"
 	"time"
 
 	"nova/core"
@@ -12,35 +11,12 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/front"
 	"nova/prod/internal/resolve"
-	"nova/prod/streams/internal/routes"
 )
 
-// NewHandler returns front.New(config), with the routes of the first release added.
-func NewHandler(config front.Config, session *daemon.Session) http.Handler {
-	if s, ok := config.Service.(*Service); ok { // A type that embeds one may have its own Open.
-		config.Resolver = resolver{s}
-	}
-	return routes.New(config, session)
-}
-
-// Open finds a stream, and has a star of this process lead it.
-func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
-	open, to, err := resolver{s}.Resolve(ctx, resolve.Request{At: at, Purpose: purpose, Intent: resolve.IntentOf(ctx)})
-	if to != nil {
-		return nil, &front.Elsewhere{URL: to.URL}
-	}
-	return open, err
-}
-
-// resolver implements front.Config.Resolver.
-type resolver struct{ *Service }
-
-func (r resolver) Resolve(ctx context.Context, q resolve.Request) (interface {
-	front.Stream
-	resolve.Details
-}, *resolve.Destination, error) {
+// Resolve finds a stream, and has a star of this process lead it unless another one does.
+func (s *Service) Resolve(ctx context.Context, q resolve.Request) (front.Stream, *resolve.Destination, error) {
 	arrived := time.Now()
-	open, err := r.findAndOpen(ctx, &q)
+	open, err := s.findAndOpen(ctx, &q)
 	if to, ok := errors.AsType[elsewhere](err); ok {
 		return nil, (*resolve.Destination)(&to), nil
 	}
@@ -144,15 +120,11 @@ func (s *Service) openKnownToAppend(ctx context.Context, q *resolve.Request, k *
 	return open, s.shortcutError(q, k, err)
 }
 
-// trustedFor bounds the age of the rows by which a read goes. A trim by the routes of release 0.1 puts
-// no notice if a server before release 0.7 serves it.
-const trustedFor = time.Minute
-
 // knowsTrims reports whether a read may take the records that a star keeps, without reading the stream's
 // rows. If the star has acknowledged the last record, it has seen every trim command that concerns
 // them. Any other trim, and a new policy, put a notice. Older records get a plan, which has the watermark.
 func knowsTrims(star *daemon.Star, k *known) bool {
-	return star != nil && time.Since(k.read) < trustedFor && star.Unchanged(k.id, k.version) && star.Leads(k.id) &&
+	return star != nil && star.Unchanged(k.id, k.version) && star.Leads(k.id) &&
 		star.Acknowledged(k.id).Next > 0 && !star.MayHaveExpired(k.id, k.stream.MaxAge)
 }
 

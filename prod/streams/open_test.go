@@ -26,7 +26,7 @@ func testAReadOfRecentRecordsNeedsOnlyTheTail(t *testing.T) {
 	id := a.cached(atX).id
 	read := func() (bodies []string, readsRows bool) {
 		before := a.cached(atX)
-		open, _, err := resolver{a}.Resolve(t.Context(), resolve.Request{At: atX, Purpose: front.ToRead, Intent: resolve.Intent{Read: &s2.Read{}}})
+		open, _, err := a.Resolve(t.Context(), resolve.Request{At: atX, Purpose: front.ToRead, Intent: resolve.Intent{Read: &s2.Read{}}})
 		must(t, err)
 		defer open.Close()
 		return f.read(open, 0), a.cached(atX) != before

@@ -33,8 +33,8 @@ func (p pastService) StreamConfig(ctx context.Context, at front.Address) (s2.Str
 	return c, err
 }
 
-func (p pastService) Open(ctx context.Context, at front.Address, _ front.Purpose) (front.Stream, error) {
-	k, err := p.rows.standing(ctx, at)
+func (p pastService) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
+	k, err := p.rows.standing(ctx, q.At)
 	var rows []core.Row
 	if err == nil {
 		rows, err = p.rows.Session.Get(ctx, keys.Writer(k.id))
@@ -44,9 +44,9 @@ func (p pastService) Open(ctx context.Context, at front.Address, _ front.Purpose
 		end, err = format.DecodeWriter(rows[0].Val)
 	}
 	if err != nil {
-		return nil, tell(err, front.ToRead, "open stream %s/%s", at.Basin, at.Stream)
+		return nil, nil, tell(err, front.ToRead, "open stream %s/%s", q.At.Basin, q.At.Stream)
 	}
-	return &pastStream{&stream{service: p.rows, at: at, known: k}, end, p.past}, nil
+	return &pastStream{&stream{service: p.rows, at: q.At, known: k}, end, p.past}, nil, nil
 }
 
 // pastStream is a stream whose records all have refs, and that never grows.
@@ -58,6 +58,10 @@ type pastStream struct {
 
 func (s *pastStream) ID() string                              { return s.open.ID() }
 func (s *pastStream) Cipher() string                          { return s.open.Cipher() }
+func (s *pastStream) Config() s2.StreamConfig                 { return s2.StreamConfig{} }
+func (s *pastStream) LastBatch() func() bool                  { return func() bool { return false } }
+func (s *pastStream) Expect(_, _ uint64)                      {}
+func (s *pastStream) Keep()                                   {}
 func (s *pastStream) Close()                                  {}
 func (s *pastStream) Appender(context.Context) front.Appender { return s }
 

@@ -19,7 +19,6 @@ import (
 	"nova/internal/testkit/tier"
 	"nova/prod/front"
 	"nova/prod/s2"
-	"nova/prod/streams/internal/routes"
 )
 
 // target is the name of the stream, and the id of the token, that all attempts are about.
@@ -44,12 +43,11 @@ type attempt struct {
 	header      []string
 }
 
-// attempts has requests for each route. Those of the first release begin with "old".
+// attempts has requests for each route.
 func attempts(t *testing.T) map[string][]attempt {
 	const (
 		config      = `{"retention_policy":{"age":3600}}`
 		basinConfig = `{"default_stream_config":` + config + `}`
-		old         = "?bucket=test-basin&name=t/x"
 	)
 	frame, err := s2.EncodeFrame((&s2.AppendInput{Records: []s2.AppendRecord{text("a")}}).EncodeProto(), s2.NoCompression, false)
 	must(t, err)
@@ -89,22 +87,11 @@ func attempts(t *testing.T) map[string][]attempt {
 
 		"POST /v1/access-tokens":        {{in: aRecord, does: "issue", body: `{"id":"t/x","scope":{"ops":["issue-access-token"]}}`}},
 		"DELETE /v1/access-tokens/{id}": {{in: aToken, does: "revoke"}},
-
-		"old GET /v1/streams": looks,
-		"old POST /v1/streams": {
-			{in: noBasin, does: "create", body: `{"bucket":"test-basin","name":"t/x"}`},
-			{in: noBasin, body: `{"bucket":"test-basin","name":"t/x","max_age_ms":9000000000000000000}`},
-		},
-		"old DELETE /v1/streams": {{in: aStream, does: "delete", query: old}},
-		"old GET /v1/records":    {{in: noStream, query: old}},
-		"old POST /v1/records":   {{in: noStream, does: "append to", query: old, body: "a"}},
-		"old POST /v1/trim":      {{in: noStream, query: old}, {in: aRecord, does: "trim", query: old + "&before=1"}},
 	}
 }
 
 // request makes the request of an attempt.
 func (a attempt) request(route string, by holder) *http.Request {
-	route, isOld := strings.CutPrefix(route, "old ")
 	method, path, hasMethod := strings.Cut(route, " ")
 	if !hasMethod {
 		method, path = http.MethodPost, route
@@ -116,9 +103,7 @@ func (a attempt) request(route string, by holder) *http.Request {
 	path = strings.NewReplacer("{basin}", basinName, "{stream}", stream, "{id}", "t%2Fx").Replace(path)
 	r := httptest.NewRequest(method, path+a.query, strings.NewReader(a.body))
 	r.Header.Set("Authorization", "Bearer "+by.token)
-	if !isOld {
-		r.Header.Set("S2-Basin", basinName)
-	}
+	r.Header.Set("S2-Basin", basinName)
 	for field := range slices.Chunk(a.header, 2) {
 		r.Header.Set(field[0], field[1])
 	}
@@ -153,7 +138,7 @@ func issueAll(t *testing.T, s *Service) (all []holder) {
 	issuing.SetLimit(16)
 	for i := range all {
 		issuing.Go(func() (err error) {
-			all[i].token, err = s.IssueToken(t.Context(), all[i].TokenInfo)
+			all[i].token, err = s.IssueToken(t.Context(), all[i].TokenInfo, nil)
 			return err
 		})
 	}
@@ -210,7 +195,7 @@ func (g *stage) set(to setting) {
 		g.mustAppend(g.open(s, target, front.ToAppend), text("first"))
 	}
 	if to >= aToken {
-		_, err := s.IssueToken(ctx, s2.TokenInfo{ID: target})
+		_, err := s.IssueToken(ctx, s2.TokenInfo{ID: target}, nil)
 		must(t, err)
 	}
 }
@@ -290,12 +275,9 @@ func TestATokenChangesOnlyWhatItsDescriptionSays(t *testing.T) {
 
 func testATokenChangesOnlyWhatItsDescriptionSays(t *testing.T) {
 	table, all := attempts(t), front.Routes()
-	for _, route := range routes.Patterns() {
-		all = append(all, "old "+route)
-	}
 	g := &stage{fleet: newFleet(t)}
 	g.s, _ = g.service("one")
-	api, holders := NewHandler(front.Config{Service: g.s}, g.s.Session), issueAll(t, g.s)
+	api, holders := front.New(front.Config{Service: g.s}), issueAll(t, g.s)
 	for _, route := range all {
 		if table[route] == nil {
 			t.Errorf("the route %s has no attempt", route)

@@ -66,7 +66,7 @@ func (q *question) needsBasin(b *modelBasin) {
 func (q *question) needsStream(b *modelBasin, m *modelStream) {
 	if !m.exists {
 		q.needsBasin(b)
-		q.refuse(b.exists && !b.deleting || q.old, s2.CodeStreamNotFound)
+		q.refuse(b.exists && !b.deleting, s2.CodeStreamNotFound)
 	}
 }
 
@@ -303,9 +303,7 @@ func (s *seed) showStream() {
 func (s *seed) deleteStream() {
 	b, m := s.current()
 	q := s.ask("DELETE", "/streams/*", "")
-	if s.rarely("as of old") {
-		q = s.askOld("DELETE", "/streams", "")
-	} else if info, _ := s.stored(); s.either("by id") {
+	if info, _ := s.stored(); s.either("by id") {
 		other := uint64(s.Below("of another", 2))
 		q.header.Set("If-Match", fmt.Sprint(info.ID+other))
 		q.refuse(other > 0, s2.CodeStreamNotFound)

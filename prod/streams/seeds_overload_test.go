@@ -146,7 +146,7 @@ func newSlowServer(t rapid.TB) (_ *slowServer, stop func()) {
 	must(t, err)
 	time.Sleep(time.Second) // The star enables the notices.
 	s.Service = New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
-	s.handler = NewHandler(front.Config{Service: s.Service, Log: config.Log}, session)
+	s.handler = front.New(front.Config{Service: s.Service, Log: config.Log})
 	for _, basin := range []string{basinName, quietBasin} {
 		_, _, err := s.EnsureBasin(ctx, basin, s2.EnsureBasin{Config: &s2.BasinConfig{CreateStreamOnAppend: true}})
 		must(t, err)

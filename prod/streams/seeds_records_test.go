@@ -1,19 +1,13 @@
 package streams
 
 import (
-	"cmp"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"nova/core"
-	"nova/core/format"
-	"nova/core/keys"
 	"nova/internal/testkit/steptest"
-	"nova/prod/format0/client"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
@@ -25,28 +19,26 @@ func (q *question) opens(op s2.Op) *modelStream {
 	b, m := q.current()
 	q.needs(q.at.Basin, q.at.Stream, op)
 	var config s2.StreamConfig
-	if !q.old {
-		q.mayRecover()
-		if q.rarely("with a configuration") {
-			var text string
-			text, config = q.drawSetting(true)
-			q.header.Set(s2.StreamConfigHeader, text)
-		}
-		q.maySpoil(s2.StreamConfigHeader, "{", s2.CodeBadHeader)
+	q.mayRecover()
+	if q.rarely("with a configuration") {
+		var text string
+		text, config = q.drawSetting(true)
+		q.header.Set(s2.StreamConfigHeader, text)
 	}
+	q.maySpoil(s2.StreamConfigHeader, "{", s2.CodeBadHeader)
 	q.needsOpen(m.closedBy())
 	reads := op == s2.OpRead || op == s2.OpCheckTail
 	if !m.exists {
 		next := b.newStream(config)
 		q.needsBasin(b)
 		q.creates(b, m, next)
-		creates := reads && !q.old && b.config.CreateStreamOnRead || !reads && b.config.CreateStreamOnAppend
+		creates := reads && b.config.CreateStreamOnRead || !reads && b.config.CreateStreamOnAppend
 		q.refuse(q.recovery != "" || !creates, s2.CodeStreamNotFound)
 		q.mayRefuse(b.deleting, s2.CodeStreamNotFound) // Such a basin creates none.
 		m = next
 	}
 	if op != s2.OpCheckTail {
-		hasKey := (!q.old || op == s2.OpAppend) && m.encrypted != q.rarely("mistakes the cipher")
+		hasKey := m.encrypted != q.rarely("mistakes the cipher")
 		if hasKey {
 			q.header.Set(s2.EncryptionKeyHeader, (&s2.EncryptionKey{1}).Base64())
 			q.maySpoil(s2.EncryptionKeyHeader, strings.Repeat("x", 100), s2.CodeBadHeader)
@@ -228,160 +220,4 @@ func (s *seed) read() {
 		}
 	}
 	s.same("the records", m.data(max(from, m.first), m.end()), got)
-}
-
-// askOld is ask for the routes of the first release.
-func (s *seed) askOld(method, path, body string) *question {
-	q, query := s.ask(method, path, body), url.Values{"bucket": {s.at.Basin}, "name": {s.at.Stream}}
-	q.old = true
-	q.header.Del("S2-Basin")
-	if path == "/trim" && s.either("claims to be forwarded") {
-		q.header.Set("Nova-Forwarded", "1")
-		q.header.Set("Nova-Client", "another")
-	}
-	if q.token != nil && s.either("as a password") {
-		(&http.Request{Header: q.header}).SetBasicAuth("", q.token.secret)
-	}
-	if (path != "/streams" || method == "DELETE") && q.errs("no name", s2.CodeInvalid) {
-		query.Del("name")
-	}
-	if method != "GET" {
-		q.maySpoil("If-Match", "1", s2.CodeBadHeader)
-	}
-	q.target += "?" + query.Encode()
-	return q
-}
-
-// number draws a parameter below a bound.
-func (q *question) number(name string, bound int) uint64 {
-	n := q.Below(name, bound)
-	q.target += fmt.Sprint("&", name, "=", n)
-	if q.errs("no number", s2.CodeInvalid) {
-		q.target += "x"
-	}
-	return uint64(n)
-}
-
-func (s *seed) oldAppend() {
-	bodies := s.drawBodies()
-	q, line := s.askOld("POST", "/records", ""), "%s\n"
-	if s.either("JSON") {
-		line = `{"data":%q}` + "\n"
-		q.header.Set("Content-Type", client.TypeLines)
-	}
-	for _, body := range bodies {
-		q.body += fmt.Sprintf(line, body)
-	}
-	m := q.opens(s2.OpAppend)
-	q.refuse(requiresTimestamps(m), s2.CodeInvalid)
-	if start := m.end(); q.appends(m, bodies, core.RefuseAppends) && q.succeeded() {
-		s.same("the acknowledgement", []client.Appended{{First: start, End: m.end(), Records: m.end() - start}}, answers[client.Appended](q))
-	}
-}
-
-func (s *seed) oldRead() {
-	q, plain := s.askOld("GET", "/records", ""), s.rarely("as text")
-	m := q.opens(s2.OpRead)
-	from := q.number("from", len(m.records)+2)
-	want := m.data(from, cmp.Or(q.number("limit", 3), m.end()))
-	q.refuse(from < m.first, outOfRange)
-	if plain {
-		q.header.Set("Accept", client.TypeText)
-	}
-	switch {
-	case !q.send():
-	case plain:
-		text := ""
-		for _, line := range want {
-			text += strings.Fields(line)[1] + "\n"
-		}
-		s.same("the text", text, q.answer.Body.String())
-	default:
-		var got []string
-		for _, r := range answers[client.Record](q) {
-			got = append(got, fmt.Sprintf("%d %s", r.Seq, r.Data))
-		}
-		s.same("the records", want, got)
-	}
-}
-
-func (s *seed) oldTrim() {
-	b, m := s.current()
-	q, bound := s.askOld("POST", "/trim", ""), len(m.records)+1
-	if q.token.allows("", "", s2.OpCheckTail) { // Otherwise the server waits a minute for the records.
-		bound++
-	}
-	before := q.number("before", bound)
-	q.needs(s.at.Basin, s.at.Stream, s2.OpTrim)
-	q.needsStream(b, m)
-	q.needsOpen(m.closedBy())
-	q.refuse(s.percent > core.RefuseTrims, s2.CodeRateLimited)
-	q.refuse(before > m.end(), s2.CodeInvalid)
-	if q.send() {
-		m.first = max(m.first, before)
-	}
-}
-
-func (s *seed) oldCreate() {
-	b, m := s.current()
-	q := s.askOld("POST", "/streams", "")
-	d := client.Stream{Bucket: s.at.Basin, Name: s.at.Stream, Class: "standard", MaxAgeMs: steptest.Pick[int64](s.Case, "age", 0, 86_399_001)}
-	if s.format > format.Format1 && s.rarely("express") {
-		d.Class = "express"
-	}
-	c := s2.DefaultStreamConfig()
-	c.StorageClass, c.RetentionPolicy.AgeSecs = new(s2.StorageClass(d.Class)), uint64(min(d.MaxAgeMs, 86_400))
-	q.body = s.json(d)
-	if s.rarely("a wrong field") {
-		field := steptest.Pick(s.Case, "field", `"name":""`, `"class":"cold"`, `"max_age_ms":-1`, `"stream":"a"`, `"age":1`)
-		q.body = strings.TrimSuffix(q.body, "}") + "," + field + "}"
-		q.refuse(true, s2.CodeInvalid)
-	}
-	q.needs(s.at.Basin, s.at.Stream, s2.OpCreateStream)
-	if !b.exists {
-		q.needs(s.at.Basin, "", s2.OpCreateBasin)
-	}
-	next, mayAddBasin := b.newStream(c), !b.exists && !q.refused
-	q.refuse(b.deleting, s2.CodeBasinDeletionPending)
-	q.creates(b, m, next)
-	q.refuse(m.exists, s2.CodeExists)
-	q.ifDone = s2.CodeExists
-	done := q.send()
-	if mayAddBasin && s.apply(core.Get(keys.Basin(s.at.Basin))).Rev != 0 {
-		s.addBasin(modelBasin{})
-	}
-	if done {
-		s.basins[s.at.Basin].streams[s.at.Stream] = next
-	}
-}
-
-func (s *seed) oldList() {
-	q, only := s.askOld("GET", "/streams", ""), steptest.Pick(s.Case, "basin", "", s.at.Basin)
-	q.target = "/v1/streams?bucket=" + only
-	q.needs(only, "", s2.OpListStreams)
-	if !q.send() {
-		return
-	}
-	want, got := map[string]client.Stream{}, map[string]client.Stream{}
-	for _, d := range answers[client.Stream](q) {
-		got[d.Bucket+"/"+d.Name] = client.Stream{Class: d.Class, MaxAgeMs: d.MaxAgeMs, First: d.First, End: d.End}
-	}
-	for basin, b := range s.basins {
-		for name, m := range b.streams {
-			var d client.Stream
-			if q.token.allows(basin, name, s2.OpGetStreamConfig) {
-				d.Class, d.MaxAgeMs = string(*m.config.StorageClass), 1000*int64(m.config.RetentionPolicy.AgeSecs)
-			}
-			if q.token.allows(basin, name, s2.OpCheckTail) {
-				d.First, d.End = m.first, m.end()
-			}
-			if s.isShaken() || m.closedBy() != "" { // Without its leader's answer, a stream ends with its refs.
-				d.End = min(d.End, got[basin+"/"+name].End)
-			}
-			if q.token.allows(basin, name, s2.OpListStreams) && cmp.Or(only, basin) == basin {
-				want[basin+"/"+name] = d
-			}
-		}
-	}
-	s.same("the list", want, got)
 }

@@ -28,7 +28,6 @@ type question struct {
 	*seed
 	method, target, body string
 	header               http.Header
-	old                  bool        // it is for a route of the first release
 	token                *modelToken // nil: an administrator sends it
 	recovery             string
 	calm                 bool // no fault is injected
@@ -96,13 +95,13 @@ func (q *question) maySpoil(header, value string, code s2.Code) {
 
 // send reports whether the request has had its effect.
 func (q *question) send() bool {
-	if !q.old && q.body != "" {
+	if q.body != "" {
 		q.maySpoil("Content-Type", "image/png", s2.CodeMediaType)
 	}
-	if !q.old && strings.HasPrefix(q.target, "/v1/streams") {
+	if strings.HasPrefix(q.target, "/v1/streams") {
 		q.maySpoil("S2-Basin", "?", s2.CodeBadHeader)
 	}
-	if !q.old && strings.HasPrefix(q.target, "/v1/streams/") && q.errs("too long a name", s2.CodeBadPath) {
+	if strings.HasPrefix(q.target, "/v1/streams/") && q.errs("too long a name", s2.CodeBadPath) {
 		q.target = strings.Replace(q.target, "/streams/", "/streams/"+strings.Repeat("a", 600), 1)
 	}
 	if q.calm {
@@ -182,16 +181,7 @@ func (s *seed) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, nil
 }
 
-// oldStatuses has the refusals that are no bad request for a client of the first release.
-var oldStatuses = map[s2.Code]int{
-	s2.CodeAuthn: 401, s2.CodePermissionDenied: 403, s2.CodeBasinNotFound: 404, s2.CodeStreamNotFound: 404, s2.CodeExists: 409,
-	outOfRange: 410, s2.CodeRateLimited: 503, s2.CodeHotServer: 503,
-}
-
 func (q *question) isOneOf(codes ...s2.Code) bool {
-	if q.old {
-		return slices.ContainsFunc(codes, func(c s2.Code) bool { return cmp.Or(oldStatuses[c], 400) == q.answer.Code })
-	}
 	return slices.Contains(codes, cmp.Or(said(s2.DecodeError(q.answer.Code, q.answer.Body.Bytes())), s2.Code(fmt.Sprint(q.answer.Code))))
 }
 

@@ -110,12 +110,12 @@ func (s *storingSeed) start() (stop func()) {
 	service := New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
 	_, _, err = service.EnsureBasin(s.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{CreateStreamOnAppend: true}})
 	s.must(err)
-	s.token, err = service.IssueToken(s.Context(), s2.TokenInfo{ID: "acme", Scope: access.FileScope(basinName, acme.Stream, []string{"read", "append", "manage"})})
+	s.token, err = service.IssueToken(s.Context(), s2.TokenInfo{ID: "acme", Scope: access.FileScope(basinName, acme.Stream, []string{"read", "append", "manage"})}, nil)
 	s.must(err)
 	tenants := &access.Tenants{}
 	measure := func(ctx context.Context, id tenant.ID) (int64, error) { return usage.MeasureTenant(ctx, s.cluster, id) }
 	tenants.Limit(s.Context(), front.TenantLimits{StoredBytes: s.limit}, measure, nil)
-	s.handler = NewHandler(front.Config{Service: service, Tenants: tenants, Log: config.Log}, session)
+	s.handler = front.New(front.Config{Service: service, Tenants: tenants, Log: config.Log})
 	return func() {
 		star.Kill()
 		auditor.Kill()

@@ -26,8 +26,8 @@ import (
 	"nova/prod/s3store"
 )
 
-// Clients use basins, streams and tokens through two servers, one request at a time, by today's routes and by those
-// of the first release. They make mistakes, the metastore fills up, and a fault hits a drawn call of a request.
+// Clients use basins, streams and tokens through two servers, one request at a time.
+// They make mistakes, the metastore fills up, and a fault hits a drawn call of a request.
 // Each request is repeated until it has a definite answer, which must be that of the model.
 func TestSeedsOfTheService(t *testing.T) {
 	coverage := steptest.Cover(t)
@@ -39,9 +39,9 @@ func TestSeedsOfTheService(t *testing.T) {
 		// The other limits are the star's. Only the seeds of the whole program have a roster, without which Together does nothing.
 		steptest.Options(coverage, c, s.services[0], "Linger", "Slot", "Buffered", "Flying", "PerSecond", "Together")
 		commands := map[string]func(){
-			"append": s.append, "append again": s.append, "append as of old": s.oldAppend, "browse": s.read, "browse as of old": s.oldRead,
-			"create": s.createStream, "create as of old": s.oldCreate, "configure": s.configureStream, "delete": s.deleteStream,
-			"list": s.list, "list as of old": s.oldList, "trim as of old": s.oldTrim, "show": s.showStream, "a session": s.useSession,
+			"append": s.append, "append again": s.append, "browse": s.read,
+			"create": s.createStream, "configure": s.configureStream, "delete": s.deleteStream,
+			"list": s.list, "show": s.showStream, "a session": s.useSession,
 			"create a basin": s.createBasin, "edit a basin": s.configureBasin, "remove a basin": s.deleteBasin, "sweep basins": s.clearBasins,
 			"issue": s.issue, "revoke": s.revoke, "fill": s.fill, "spoil a row": s.damage, "stray": s.stray,
 			"pause": func() { time.Sleep(steptest.Pick(c, "for", 300*time.Millisecond, 2100*time.Millisecond)) },
@@ -169,7 +169,7 @@ func (s *seed) start() (stop func()) {
 		if s.limited {
 			c.Tenants.Limit(s.Context(), front.TenantLimits{StreamsPerMinute: 1}, nil, config.Log)
 		}
-		s.handlers[i] = NewHandler(c, session)
+		s.handlers[i] = front.New(c)
 	}
 	synctest.Wait() // The gauge of the metastore learns its quota.
 	return func() {

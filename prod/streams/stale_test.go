@@ -124,8 +124,8 @@ func testAForwardedReadKeepsTheLeader(t *testing.T) {
 	f.eventually("notices exist", func() bool { return a.recentNotices(t.Context()).Rev != 0 })
 	f.create(a, "x", s2.StreamConfig{})
 	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
-	var elsewhere *front.Elsewhere
-	if _, err := b.Open(t.Context(), atX, front.ToRead); !errors.As(err, &elsewhere) {
+	var other elsewhere
+	if _, err := b.Open(t.Context(), atX, front.ToRead); !errors.As(err, &other) {
 		t.Fatal(err)
 	}
 	leader := b.cached(atX).leader.Load()

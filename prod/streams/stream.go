@@ -59,7 +59,7 @@ func (s *stream) Close() {
 	}
 }
 
-// Cipher implements front.Encryptable.
+// Cipher implements front.Stream.
 func (s *stream) Cipher() string {
 	if name := cipherName(s.known.stream.Cipher); name != nil {
 		return *name
@@ -87,7 +87,7 @@ var errEnough = errors.New("the reader wants no more")
 // refs have: they are being absorbed.
 const readWithin = 5 * time.Second
 
-// Expect notes how far the next Read will go; see front.Pager.
+// Expect notes how far the next Read will go; see front.Stream.
 func (s *stream) Expect(records, bytes uint64) { s.page = daemon.Page{Records: records, Bytes: bytes} }
 
 // Read reads from the star's memory what it has, and the rest by the refs.
@@ -237,7 +237,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 	}, nil
 }
 
-// LastBatch implements resolve.Details.
+// LastBatch implements front.Stream.
 func (s *stream) LastBatch() (acknowledged func() bool) {
 	p := s.added
 	s.added = nil // An idle session keeps no batch.

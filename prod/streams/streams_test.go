@@ -182,8 +182,8 @@ func testAnyStarKnowsWhoServes(t *testing.T) {
 	f.create(one, "x", s2.StreamConfig{})
 	f.mustAppend(f.open(one, "x", front.ToAppend), text("one"))
 	_, err := two.Open(t.Context(), front.Address{Basin: basinName, Stream: "x"}, front.ToRead)
-	var elsewhere *front.Elsewhere
-	if !errors.As(err, &elsewhere) || elsewhere.URL != "http://one" {
+	var other elsewhere
+	if !errors.As(err, &other) || other.URL != "http://one" {
 		t.Fatalf("%v", err)
 	}
 	if err := first.Close(t.Context()); err != nil {
@@ -194,7 +194,7 @@ func testAnyStarKnowsWhoServes(t *testing.T) {
 		if err == nil {
 			stream.Close()
 		}
-		return !errors.As(err, &elsewhere)
+		return !errors.As(err, &other)
 	})
 	if got := f.read(f.open(two, "x", front.ToRead), 0); len(got) != 1 || got[0] != "one" {
 		t.Errorf("%v", got)
@@ -333,4 +333,13 @@ func testListsPageFromAnyName(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Open is Resolve with a destination as an error.
+func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+	open, to, err := s.Resolve(ctx, front.Request{At: at, Purpose: purpose})
+	if to != nil {
+		return nil, elsewhere(*to)
+	}
+	return open, err
 }

@@ -29,7 +29,7 @@ func (s *secured) restartFront(limits front.TenantLimits) *strings.Builder {
 	log := slog.New(slog.NewTextHandler(text, nil))
 	measure := func(ctx context.Context, id tenant.ID) (int64, error) { return usage.MeasureTenant(ctx, s.cluster, id) }
 	tenants.Limit(s.t.Context(), limits, measure, log)
-	s.urls[1], _ = s.stores.Serve(NewHandler(front.Config{Service: s.leader, Tokens: s.tokens, Tenants: tenants, Log: log}, s.leader.Session))
+	s.urls[1], _ = s.stores.Serve(front.New(front.Config{Service: s.leader, Tokens: s.tokens, Tenants: tenants, Log: log}))
 	return text
 }
 

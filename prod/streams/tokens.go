@@ -74,13 +74,8 @@ func (s *Service) TokenRights(ctx context.Context, token string) (front.Rights, 
 	return s.tokens.Rights(ctx, token)
 }
 
-// IssueToken makes a token and stores its hash. The id of an expired token is free.
-func (s *Service) IssueToken(ctx context.Context, info s2.TokenInfo) (string, error) {
-	return s.IssueTokenWithin(ctx, info, nil)
-}
-
-// IssueTokenWithin is IssueToken for a token that shares the limits of its issuer, unless that is nil.
-func (s *Service) IssueTokenWithin(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (string, error) {
+// IssueToken is IssueToken for a token that shares the limits of its issuer, unless that is nil.
+func (s *Service) IssueToken(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (string, error) {
 	info.Scope.Ops = s2.Scope{Ops: info.Scope.Ops}.Allowed() // Repetitions would let the row grow.
 	scope, err := json.Marshal(storedScope{info.Scope, issuer})
 	if err != nil {

@@ -37,7 +37,7 @@ func testAnOvertakenRequestLeavesTheNewerToken(t *testing.T) {
 	ctx, info := t.Context(), s2.TokenInfo{ID: "app", Scope: s2.Scope{Ops: []s2.Op{s2.OpRead, s2.OpRead}}}
 	var newer atomic.Pointer[string]
 	issue := func() {
-		token, err := b.IssueToken(ctx, info)
+		token, err := b.IssueToken(ctx, info, nil)
 		if newer.Store(&token); err != nil {
 			t.Error(err)
 		}
@@ -50,7 +50,7 @@ func testAnOvertakenRequestLeavesTheNewerToken(t *testing.T) {
 	}
 
 	first.Store(&issue)
-	if _, err := a.IssueToken(ctx, info); said(err) != s2.CodeExists {
+	if _, err := a.IssueToken(ctx, info, nil); said(err) != s2.CodeExists {
 		t.Errorf("the second issue of one id: %v", err)
 	}
 	checkNewer("an issue")
@@ -93,7 +93,7 @@ func testATokenThatIsRevokedDuringTheBodyChangesNothing(t *testing.T) {
 	r := httptest.NewRequest(http.MethodPost, "http://127.0.0.1/v1/streams", bodyAfter{strings.NewReader(`{"stream":"late"}`), revoke})
 	r.Header = http.Header{"Authorization": {"Bearer " + token}, "S2-Basin": {basinName}, "Content-Type": {"application/json"}}
 	w := httptest.NewRecorder()
-	if NewHandler(front.Config{Service: s.leader, Tokens: s.tokens}, s.leader.Session).ServeHTTP(w, r); w.Code != http.StatusUnauthorized {
+	if front.New(front.Config{Service: s.leader, Tokens: s.tokens}).ServeHTTP(w, r); w.Code != http.StatusUnauthorized {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	s.expect(s.admin, "GET /streams/late", "", http.StatusNotFound, "")

@@ -31,8 +31,8 @@ type forwarding struct {
 	leader string
 }
 
-func (f forwarding) Open(context.Context, front.Address, front.Purpose) (front.Stream, error) {
-	return nil, &front.Elsewhere{URL: f.leader}
+func (f forwarding) Resolve(context.Context, front.Request) (front.Stream, *front.Destination, error) {
+	return nil, &front.Destination{URL: f.leader}, nil
 }
 
 // secured is two stars with a tokens file. The second forwards to the first.
@@ -53,7 +53,7 @@ func newSecured(t *testing.T, changes ...func(*core.Dials)) *secured {
 		t.Fatal(err)
 	}
 	listen := func(service front.Service, session *daemon.Session) {
-		url, _ := s.stores.Serve(NewHandler(front.Config{Service: service, Tokens: tokens, Stars: s.transport}, session))
+		url, _ := s.stores.Serve(front.New(front.Config{Service: service, Tokens: tokens, Stars: s.transport}))
 		s.urls = append(s.urls, url)
 	}
 	s.leader, _ = s.service("a")
@@ -136,7 +136,7 @@ func testEveryRouteWithEveryScope(t *testing.T) {
 	s.create(s.leader, "t/x", s2.StreamConfig{})
 	s.mustAppend(s.open(s.leader, "t/x", front.ToAppend), text("first"))
 	s.issue("t/taken", `"scope":{"ops":["read"]}`)
-	const old, x, records = "?bucket=test-basin&name=t/", "/streams/t%2Fx", "/streams/t%2Fx/records"
+	const x, records = "/streams/t%2Fx", "/streams/t%2Fx/records"
 	frame, err := s2.EncodeFrame((&s2.AppendInput{Records: []s2.AppendRecord{text("a")}}).EncodeProto(), s2.NoCompression, false)
 	if err != nil {
 		t.Fatal(err)
@@ -174,12 +174,6 @@ func testEveryRouteWithEveryScope(t *testing.T) {
 		{"POST " + records, `{"headers":[["","trim"]],"base64":"AAAAAAAAAAA="}`, s2.Lines, "trim", "stream write", basinName, "t/x", "", 200},
 		{"POST " + records, `{"records":[{"headers":[["","fence"]]}]}`, s2.JSON, "fence", "stream write", basinName, "t/x", "", 200},
 		{"POST " + records, `{"records":[{},{"headers":[["","fence"]]}]}`, s2.JSON, "append fence", "stream write", basinName, "t/x", "", 200},
-		{"GET /streams?bucket=test-basin", "", s2.JSON, "list-streams", "basin read", basinName, "", "", 200},
-		{"POST /streams?bucket=", `{"bucket":"test-basin","name":"t/x"}`, s2.JSON, "create-stream", "basin write", basinName, "t/x", "", 409},
-		{"DELETE /streams" + old + "none", "", s2.JSON, "delete-stream", "basin write", basinName, "t/none", "", 404},
-		{"GET /records" + old + "x&limit=1", "", s2.JSON, "read", "stream read", basinName, "t/x", "", 200},
-		{"POST /records" + old + "x", "a", s2.Text, "append", "stream write", basinName, "t/x", "", 200},
-		{"POST /trim" + old + "x&before=0", "", s2.JSON, "trim", "stream write", basinName, "t/x", "", 204},
 	}
 	issued := 0
 	try := func(scope string, autoPrefix bool, allows func(request int) bool) {
@@ -251,7 +245,7 @@ func testLifeOfAToken(t *testing.T) {
 	s.expect(tenant, "POST /streams", `{"stream":"`+strings.Repeat("n", 511)+`"}`, 422, "513 bytes")
 	s.expect(tenant, "GET /streams?start_after=a", "", 200, `[{"name":"b"`)
 	s.expect(plain, "GET /streams", "", 200, `[{"name":"t/a"`)
-	if got := s.expect(plain, "GET /streams?bucket=", "", 200, "t/b") + s.expect(plain, "GET /access-tokens", "", 200, `"id":"tenant"`); strings.Contains(got, "other") || strings.Contains(got, "tenant2") {
+	if got := s.expect(plain, "GET /streams", "", 200, "t/b") + s.expect(plain, "GET /access-tokens", "", 200, `"id":"tenant"`); strings.Contains(got, "other") || strings.Contains(got, "tenant2") {
 		t.Errorf("lists show too much: %s", got)
 	}
 	for _, invalid := range []string{
@@ -270,7 +264,7 @@ func testLifeOfAToken(t *testing.T) {
 	s.expect(tenant, "GET /streams", "", 401, "revoked")
 
 	for i := range 65 { // More than two transactions delete.
-		token, err := s.leader.IssueToken(t.Context(), s2.TokenInfo{ID: fmt.Sprint("expired", i), ExpiresAt: new(time.Now().Add(-time.Hour))})
+		token, err := s.leader.IssueToken(t.Context(), s2.TokenInfo{ID: fmt.Sprint("expired", i), ExpiresAt: new(time.Now().Add(-time.Hour))}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

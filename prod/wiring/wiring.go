@@ -199,7 +199,7 @@ func (p *Process) serveAPI(on *daemon.Cluster, service front.Service, r Roles, o
 	}
 	api.Roster, p.tokens = p.roster, api.Tokens
 	mux := p.newMux(on, forClients)
-	handler := p.Tally.Serve(streams.NewHandler(api, p.Session))
+	handler := p.Tally.Serve(front.New(api))
 	left := newQuotas(r.TenantLimits.StoredBytes)
 	mux.HandleFunc("/", func(answer http.ResponseWriter, request *http.Request) {
 		p.requests.begun.Add(1)

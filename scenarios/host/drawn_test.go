@@ -15,9 +15,6 @@ import (
 // wholeAPI returns what ledger.noteDrawn must see. It is derived from the product, so it grows with it.
 func wholeAPI(t *testing.T) []string {
 	all := slices.DeleteFunc(front.Routes(), func(route string) bool { return strings.HasPrefix(route, "/") })
-	for _, route := range stringsOf(t, "streams/internal/routes/routes.go", `(?s)var routes = .*?\n}`) {
-		all = append(all, oldRoute+route)
-	}
 	var route string
 	for _, text := range stringsOf(t, "front/route.go", `(?s)var honoured = .*?\n}`) {
 		if strings.Contains(text, " /v1/") {

@@ -44,7 +44,6 @@ var (
 	lateWrite       = accepting("a setting is written after its request has ended")
 	oldSettings     = accepting("an append follows outdated settings")
 	oldRows         = accepting("an answer may be from the rows of a lost metastore")
-	oldEnd          = accepting("a list of the first release has a stream's end by its refs")
 	lateLapse       = accepting("a request outlives its token while a star is frozen, or an append awaits its leader")
 	failedCommand   = accepting("a command, a declaration or the Go client fails")
 	disorderlyEnd   = accepting("a process does not end in good order")

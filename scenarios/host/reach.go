@@ -84,7 +84,7 @@ func (x *exchange) failure() failure {
 
 // needsLeader reports whether the request may go on to another star.
 func (f *failure) needsLeader() bool {
-	return f.route == appendRoute || f.route == readRoute || f.route == tailRoute || strings.HasPrefix(f.route, oldRoute)
+	return f.route == appendRoute || f.route == readRoute || f.route == tailRoute
 }
 
 // lacksLeader reports whether the request may have met a change of leader. Any star may then settle the old chain

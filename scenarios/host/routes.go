@@ -16,8 +16,6 @@ const (
 	readRoute   = "GET /v1/streams/{stream}/records"
 	tailRoute   = readRoute + "/tail"
 	issueRoute  = "POST /v1/access-tokens"
-	// oldRoute precedes a route of the first release.
-	oldRoute = "old "
 )
 
 // routeNeeds has the operations that a token must allow for each route (docs/reference/codes.md).
@@ -33,9 +31,6 @@ var routeNeeds = map[string]string{
 
 	"GET /v1/access-tokens": "list-access-tokens", issueRoute: "issue-access-token", "DELETE /v1/access-tokens/{id}": "revoke-access-token",
 	"GET /v1/locations": "list-locations", "GET /v1/locations/default": "get-default-location", "PUT /v1/locations/default": "set-default-location",
-
-	"old GET /v1/streams": "list-streams", "old POST /v1/streams": "create-stream", "old DELETE /v1/streams": "delete-stream",
-	"old GET /v1/records": "read", "old POST /v1/records": "append", "old POST /v1/trim": "trim",
 }
 
 // target is what a request is about. Names that do not apply are empty.
@@ -65,20 +60,18 @@ func (c credential) meaningOf(q request) (m meaning) {
 		parts[2] = "{" + wildcard + "}"
 		return name
 	}
-	switch {
-	case q.old:
-		m.route, m.basin, m.name = oldRoute, cmp.Or(q.basin, basin), field("name")+address.Query().Get("name")
-	case parts[1] == "basins":
+	switch parts[1] {
+	case "basins":
 		m.basin = named("basin")
-	case parts[1] == "access-tokens":
+	case "access-tokens":
 		m.tokenID = named("id")
-	case parts[1] == "streams":
+	case "streams":
 		if m.basin, m.name = cmp.Or(q.basin, basin), named("stream"); m.name != "" {
 			m.name = c.autoPrefix() + m.name
 		}
 	}
-	m.route += q.method + " /v1" + strings.Join(parts, "/")
-	m.denied = q.old && c.autoPrefix() != "" || m.route == issueRoute && !c.mayDelegate(q.text)
+	m.route = q.method + " /v1" + strings.Join(parts, "/")
+	m.denied = m.route == issueRoute && !c.mayDelegate(q.text)
 	for op := range strings.FieldsSeq(routeNeeds[m.route]) {
 		m.denied = m.denied || !c.may(op, m.target)
 	}

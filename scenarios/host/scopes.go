@@ -172,18 +172,12 @@ func (u *user) sampleOf(route string) (q request) {
 	q.basin = pick(u.rng, basin, basin, basinNames[0], basinNames[1])
 	q.text = map[string]string{
 		"POST /v1/basins": fmt.Sprintf(`{"basin":%q}`, q.basin), "POST /v1/streams": fmt.Sprintf(`{"stream":%q}`, name),
-		"old POST /v1/streams": fmt.Sprintf(`{"bucket":%q,"name":%q}`, q.basin, name), "PUT /v1/locations/default": `"nova"`,
-		issueRoute: fmt.Sprintf(`{"id":%q,"scope":{"ops":["read"]}}`, id), appendRoute: `{"records":[{}]}`,
+		"PUT /v1/locations/default": `"nova"`,
+		issueRoute:                  fmt.Sprintf(`{"id":%q,"scope":{"ops":["read"]}}`, id), appendRoute: `{"records":[{}]}`,
 	}[route]
-	route, q.old = strings.CutPrefix(route, oldRoute)
 	q.method, q.path, _ = strings.Cut(strings.NewReplacer("{basin}", q.basin, "{stream}", url.PathEscape(name), "{id}", id).Replace(route), " /v1")
-	switch {
-	case q.method == http.MethodPatch:
+	if q.method == http.MethodPatch {
 		q.text = "{}"
-	case q.old && route == "GET /v1/streams":
-		q.path += "?bucket=" + q.basin
-	case q.old && q.text == "":
-		q.path += "?bucket=" + q.basin + "&name=" + name
 	}
 	return q
 }

@@ -33,7 +33,6 @@ func (l Life) runWithRollingRestarts() Report {
 		killed.down.Store(false)
 		time.Sleep(2 * time.Second)
 	}
-	u.useOldRoutes(nil) // No other request now brings a star the notice of a trim.
 	return r.end(topics)
 }
 

@@ -19,7 +19,7 @@ import (
 var themes = []func(u *user, topics []*topic){
 	(*user).liveWithToken, (*user).liveWithFileToken, (*user).changeUnderASession, (*user).repeatCreates,
 	(*user).useManyStreams, (*user).useOtherKeys, (*user).touchLimits, (*user).leaveStreamsEmpty,
-	(*user).useOldRoutes, (*user).useGoClient, (*user).writeBeforeReading, (*user).useDeletedName,
+	(*user).useGoClient, (*user).writeBeforeReading, (*user).useDeletedName,
 }
 
 func (u *user) require(holds bool, format string, args ...any) {

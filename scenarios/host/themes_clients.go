@@ -2,19 +2,11 @@ package host
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"nova/core/format"
-	"nova/core/law"
 	"nova/prod/client"
-	format0 "nova/prod/format0/client"
 	"nova/prod/s2"
 )
 
@@ -31,74 +23,6 @@ func (r *run) acknowledgedAt(b *sentBatch, stream, first uint64) {
 		}
 		r.told.stream(stream).answers = append(r.told.stream(stream).answers, a)
 	})
-}
-
-// callOld sends a request of the first release, and decodes the lines of its answer.
-func callOld[T any](u *user, method, path, body string) (lines []T, ok bool) {
-	x := u.send(request{method: method, path: path, old: true, text: body, body: strings.NewReader(body)})
-	defer x.close()
-	var text []byte
-	if x.err == nil {
-		text, x.err = io.ReadAll(x.body)
-	}
-	for line := range strings.Lines(string(text)) {
-		if lines = append(lines, *new(T)); x.err == nil {
-			x.err = json.Unmarshal([]byte(line), &lines[len(lines)-1])
-		}
-	}
-	u.require(x.err == nil || x.excused(failedRequest, func(i *injection) bool { return i.delaysStars() || i == x.left }), "%s: %v", x.what, x.err)
-	return lines, x.err == nil
-}
-
-// useOldRoutes takes a stream through its life by the routes of the first release, which know no keys.
-func (u *user) useOldRoutes([]*topic) {
-	const of = "?bucket=default&name=old"
-	if u.r.shape.encrypted {
-		return
-	}
-	age := pick(u.rng, 0, 3_600_001)
-	made, ok := callOld[format0.Stream](u, http.MethodPost, "/streams", fmt.Sprintf(`{"bucket":"default","name":"old","max_age_ms":%d}`, age))
-	if !ok {
-		return
-	}
-	id := made[0].ID
-	u.r.s.locked(func() {
-		l := u.r.told
-		ok = l.hadStream(basin, "old", l.end(window{}), func(d format.Stream) bool { return int(d.MaxAge) == (age+999)/1000*1000 })
-	})
-	u.require(ok, "an old client's stream does not keep its records for %d ms", age)
-	var bodies []string
-	for range 4 {
-		b := u.plainBatch(1, 10)
-		bodies = append(bodies, string(b.Records[0].Body))
-		acks, ok := callOld[format0.Appended](u, http.MethodPost, "/records"+of, string(b.Records[0].Body))
-		if !ok {
-			return
-		}
-		u.r.acknowledgedAt(b, id, acks[0].First)
-	}
-	first := 1 + u.rng.Uint64N(2)
-	readAll := func() { u.read(&topic{name: "old"}, nil, s2.Read{From: s2.FromSeqNum}, s2.JSON) }
-	readAll() // The leader now has the rows and the records in memory, and must still hide what is trimmed.
-	u.r.s.locked(func() { u.r.told.asks(law.Ask{Stream: id, Trim: first}) })
-	if _, ok := callOld[nothing](u, http.MethodPost, fmt.Sprint("/trim", of, "&before=", first), ""); !ok {
-		return
-	}
-	readAll()
-	records, ok := callOld[format0.Record](u, http.MethodGet, fmt.Sprint("/records", of, "&limit=2&from=", first), "")
-	same := func(r format0.Record, body string) bool {
-		return string(r.Data) == body && int(r.Seq) == slices.Index(bodies, body)
-	}
-	u.require(!ok || slices.EqualFunc(records, bodies[first:first+2], same), "an old client reads %v from %d", records, first)
-	began := time.Now()
-	list, ok := callOld[format0.Stream](u, http.MethodGet, "/streams?bucket=default", "")
-	u.require(!ok || slices.ContainsFunc(list, func(s format0.Stream) bool {
-		exact := s.First == first && s.End == 4
-		return s.ID == id && (exact || s.End <= 4 && u.r.net.excuses(oldEnd, since(began), (*injection).movesStreams))
-	}), "an old client lists %v", list)
-	u.r.s.locked(func() { u.r.told.asks(law.Ask{Stream: id, Delete: true}) })
-	_, ok = callOld[nothing](u, http.MethodDelete, "/streams"+of, "")
-	u.require(!ok || u.r.streamOf(&topic{name: "old"}) != id, "an old client's stream outlives its deletion")
 }
 
 // useGoClient writes and follows a stream through prod/client, which repeats and resumes requests.

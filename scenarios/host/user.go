@@ -79,7 +79,6 @@ type request struct {
 	basin        string        // "": that of the run's streams
 	header       []string      // names and values; an empty value removes the header
 	text         string        // the body, if it is known
-	old          bool          // for a route of the first release
 	patience     time.Duration // beyond the usual
 	body         io.Reader
 	length       int64 // of the body, if net/http cannot tell; or 0
@@ -171,7 +170,6 @@ const domain = "nova.test"
 
 func (u *user) setHeaders(sent *http.Request, q request) {
 	switch in := cmp.Or(q.basin, basin); {
-	case q.old:
 	case u.oneIn(8):
 		sent.Host = in + "." + domain
 	default:
@@ -183,7 +181,7 @@ func (u *user) setHeaders(sent *http.Request, q request) {
 	if u.token != "" {
 		sent.Header.Set("Authorization", "Bearer "+u.token)
 	}
-	if strings.Contains(q.path, "/records") && !q.old {
+	if strings.Contains(q.path, "/records") {
 		if u.sendsKey(q) {
 			sent.Header.Set(s2.EncryptionKeyHeader, usersKey.Base64())
 		}

@@ -30,12 +30,6 @@ func TestNoSecretGoesToABareAddressBeyondLoopback(t *testing.T) {
 			_, err := s.keyedClient(&cmdio.Call{Command: new(cobra.Command)})
 			return err
 		}},
-		"an old route": {[]string{token}, func(address string) error {
-			var s streamCommand
-			s.Server = address
-			_, err := s.oldClient()
-			return err
-		}},
 		"a copy from --server": {[]string{token, ofSource, KeyVariable}, func(address string) error {
 			return copyWith(&copyCommand{remote: Remote{Server: address}, target: copyEnd{url: "localhost:1"}})
 		}},

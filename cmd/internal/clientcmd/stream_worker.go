@@ -116,9 +116,6 @@ func (s *streamCommand) work(ctx context.Context, c *cmdio.Call, w *workerFlags)
 	if err := w.check(c); err != nil {
 		return cli.Usage(c, err)
 	}
-	if err := s.chooseBasin(c); err != nil {
-		return err
-	}
 	cl, err := s.keyedClient(c)
 	if err != nil {
 		return cli.Usage(c, err)

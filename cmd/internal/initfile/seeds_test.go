@@ -80,7 +80,7 @@ func TestARestartDropsNoRecord(t *testing.T) {
 		apply(t, before, "", `"retention_policy":"5s"`)
 		_, err = before.ChangeStream(ctx, at, policy{age: 365 * 24 * 3600}.set)
 		must(t, err)
-		stream, err := before.Open(ctx, at, front.ToAppend)
+		stream, _, err := before.Resolve(ctx, front.Request{At: at, Purpose: front.ToAppend})
 		must(t, err)
 		promise, err := stream.Appender(ctx).Add(ctx, &s2.AppendInput{Records: make([]s2.AppendRecord, 100)})
 		must(t, err)
@@ -91,7 +91,7 @@ func TestARestartDropsNoRecord(t *testing.T) {
 		after, stop := newService(t, cluster, star)
 		defer stop()
 		log := apply(t, after, "", `"retention_policy":"5s"`).String()
-		stream, err = after.Open(ctx, at, front.ToRead)
+		stream, _, err = after.Resolve(ctx, front.Request{At: at, Purpose: front.ToRead})
 		must(t, err)
 		records := 0
 		_, _, err = stream.Read(ctx, 0, func(s2.RawRecord) bool { records++; return true })

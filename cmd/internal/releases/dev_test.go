@@ -25,22 +25,16 @@ const (
 	release2  = novabin.Format2
 	release3  = novabin.Format3
 	release4  = novabin.Postgres
-	release5  = novabin.Directory
 	release6  = novabin.Guard
 	release7  = novabin.Undo
-	release8  = novabin.Tenants
-	release9  = novabin.Workers
-	release10 = novabin.Exec
 	release11 = novabin.OwnBucket
 	release12 = novabin.Pebble
 )
 
-// The releases whose fixtures are of nova serve. Those from the second on also have one on PostgreSQL, and those
-// from the third on one without a bucket.
+// The releases whose fixtures are of nova serve, and those with a fixture on PostgreSQL.
 var (
-	servedReleases    = []string{release3, release4, release5, release6, release7, release8, release9, release10, release11, release12}
-	postgresReleases  = servedReleases[1:]
-	directoryReleases = servedReleases[2:]
+	servedReleases   = []string{release3, release4, release6, release7, release11, release12}
+	postgresReleases = []string{release4, release12}
 )
 
 // suffixed returns the names of one kind of fixture of the releases.

@@ -24,14 +24,13 @@ import (
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
-	oldclient "nova/prod/format0/client"
 	"nova/prod/s2"
 	simrecord "nova/sim/record"
 	"nova/sim/replay"
 )
 
 // ofFormat3 are the fixtures of nova serve that have their metastore in --data.
-var ofFormat3 = slices.Concat(servedReleases, suffixed(directoryReleases, withoutBucket))
+var ofFormat3 = []string{release3, release6 + withoutBucket, release7 + withoutBucket, release11 + withoutBucket, release12, release12 + withoutBucket}
 
 // The subtests share one build of nova.
 func TestToday(t *testing.T) {
@@ -45,7 +44,6 @@ func TestToday(t *testing.T) {
 	}
 	t.Run("continues "+backupCopy, func(t *testing.T) { t.Parallel(); testCopyContinues(t, nova) })
 	t.Run("recovers from "+withHold, func(t *testing.T) { t.Parallel(); testHold(t, nova) })
-	t.Run("serves the old routes", func(t *testing.T) { t.Parallel(); testOldRoutes(t, nova) })
 }
 
 func testFixture(t *testing.T, nova novabin.Binary, name string) {
@@ -130,7 +128,7 @@ func restore(t *testing.T, nova novabin.Binary, name, dir string, m *manifest) {
 // The record is of a seed that passes. It need not fit today's machines, but it must run to its end.
 func TestAReleasedRecordIsJudged(t *testing.T) {
 	tier.Long(t)
-	for _, release := range servedReleases {
+	for _, release := range []string{release3, release11, release12} {
 		t.Run(release, func(t *testing.T) { judgeRecord(t, release) })
 	}
 }
@@ -182,12 +180,13 @@ func (d *dev) awaitRetention(m *manifest) {
 			continue
 		}
 		eventually(d.t, func() error {
-			return d.oldClient(d.token).Streams(d.t.Context(), "", func(l oldclient.Stream) error {
-				if l.Bucket == s.Bucket && l.Name == s.Name && l.First < s.First {
-					return fmt.Errorf("%s keeps expired records", s.Name)
+			for r, err := range d.open(s).Read(d.t.Context()) {
+				if err == nil && r.SeqNum < s.First {
+					err = fmt.Errorf("%s keeps expired records", s.Name)
 				}
-				return nil
-			})
+				return err
+			}
+			return nil
 		})
 	}
 }
@@ -202,23 +201,28 @@ func (d *dev) open(s *stream) *client.Stream {
 	return c.Stream(format0.Basin(s.Bucket), s.Name)
 }
 
-func (d *dev) oldClient(token string) *oldclient.Client {
-	c, err := oldclient.New(d.url)
-	must(d.t, err)
-	c.Token = token
-	return c
-}
-
 // checkStreams compares the list of streams, their policies and all their records with a manifest.
 func (d *dev) checkStreams(m *manifest) {
 	t := d.t
-	var listed []oldclient.Stream
-	must(t, d.oldClient(d.token).Streams(t.Context(), "", func(s oldclient.Stream) error { listed = append(listed, s); return nil }))
+	c, err := client.New(d.url, client.Token(d.token))
+	must(t, err)
+	var listed, want []string
+	for basin, err := range c.Basins(t.Context(), "") {
+		must(t, err)
+		for info, err := range c.Streams(t.Context(), basin.Name, "") {
+			must(t, err)
+			listed = append(listed, basin.Name+"/"+info.Name)
+		}
+	}
 	for _, s := range m.Streams {
-		if len(listed) != len(m.Streams) || !slices.ContainsFunc(listed, func(l oldclient.Stream) bool {
-			return l.Bucket == s.Bucket && l.Name == s.Name && l.Class == s.Class && l.MaxAgeMs == s.MaxAgeMs && l.First == s.First
-		}) {
-			t.Fatalf("%s, from %d on, is not one of %d streams in %+v", s.Name, s.First, len(m.Streams), listed)
+		want = append(want, format0.Basin(s.Bucket)+"/"+s.Name)
+		config, err := d.open(s).Config(t.Context())
+		must(t, err)
+		if string(*config.StorageClass) != s.Class || config.RetentionPolicy.AgeSecs != uint64(s.MaxAgeMs/1000) {
+			t.Errorf("%s has the class %s and the policy %+v", s.Name, *config.StorageClass, config.RetentionPolicy)
+		}
+		if tail, err := d.open(s).Tail(t.Context()); err != nil || tail.SeqNum != s.end() {
+			t.Errorf("%s ends at %+v, want %d: %v", s.Name, tail, s.end(), err)
 		}
 		var got []s2.SequencedRecord
 		for r, err := range d.open(s).Read(t.Context()) {
@@ -229,6 +233,9 @@ func (d *dev) checkStreams(m *manifest) {
 		if s.Key != nil {
 			refused(t, d.stream(d.nova, "", "read", "-b", s.Bucket, s.Name), "NOVA_ENCRYPTION_KEY")
 		}
+	}
+	if slices.Sort(want); !slices.Equal(slices.Sorted(slices.Values(listed)), want) {
+		t.Errorf("the streams are %q, want %q", listed, want)
 	}
 }
 

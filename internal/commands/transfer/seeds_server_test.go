@@ -158,7 +158,7 @@ func (p *peer) state(c *steptest.Case, name Name) streamState {
 	stream, err := p.Service.Open(ctx, at, front.ToRead)
 	must(c, err)
 	s := streamState{exists: true, settings: settingsOf(config), records: map[uint64]recordState{}}
-	s.encrypted = stream.(front.Encryptable).Cipher() != ""
+	s.encrypted = stream.Cipher() != ""
 	s.tail, _, err = stream.Read(ctx, 0, func(raw s2.RawRecord) bool {
 		r := raw.Decode()
 		var key byte

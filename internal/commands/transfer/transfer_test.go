@@ -65,20 +65,18 @@ func newServer(t *testing.T) *server {
 	return s
 }
 
-func (s *server) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
-	stream, err := s.Service.Open(ctx, at, purpose)
+func (s *server) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
+	stream, to, err := s.Service.Resolve(ctx, q)
 	if err != nil || s.lost == nil {
-		return stream, err
+		return stream, to, err
 	}
-	return damaged{stream, s.lost}, nil
+	return damaged{stream, s.lost}, to, nil
 }
 
 type damaged struct {
 	front.Stream
 	lost [][2]uint64
 }
-
-func (d damaged) Cipher() string { return d.Stream.(front.Encryptable).Cipher() }
 
 func (d damaged) Read(ctx context.Context, from uint64, take func(s2.RawRecord) bool) (uint64, *s2.Position, error) {
 	var failed error

@@ -61,7 +61,7 @@ type maintenance struct {
 
 // Status reports the size of the files, and the size of the rows as the part in use.
 func (m *maintenance) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
-	_, space, _, err := m.db.MemberSpace(ctx)
+	_, space, _, err := m.db.Space(ctx)
 	if err != nil {
 		return nil, errorOf(err)
 	}

@@ -178,7 +178,7 @@ func TestSpaceAndHealth(t *testing.T) {
 	simulate(t, "/nova/", func(t *testing.T, r *rig) {
 		r.commit(r.session(), core.Put("key", "value"))
 		want := core.Space{InUse: 108, Quota: quota}
-		if _, space, alarm, err := r.MemberSpace(t.Context()); space != want || alarm {
+		if _, space, alarm, err := r.Space(t.Context()); space != want || alarm {
 			t.Errorf("the space is %+v, the alarm %v: %v", space, alarm, err)
 		}
 		members, err := r.Health(t.Context())

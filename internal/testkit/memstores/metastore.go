@@ -160,8 +160,8 @@ func (d *Database) Count(ctx context.Context, from, end string) (int64, error) {
 	return int64(len(r.Rows)), err
 }
 
-// MemberSpace reports how full the metastore is; see exec.MeasuredDatabase.
-func (d *Database) MemberSpace(context.Context) (_ uint64, space core.Space, alarm bool, err error) {
+// Space reports how full the metastore is; see exec.MeasuredDatabase.
+func (d *Database) Space(context.Context) (_ uint64, space core.Space, alarm bool, err error) {
 	const quota = 100 << 20
 	if d.Faults.Meets(MetastoreDown, "") {
 		return 0, space, false, ErrLost

@@ -303,23 +303,29 @@ func (s *Service) DeleteStream(_ context.Context, at front.Address, id string) e
 	return nil
 }
 
-func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+func (s *Service) Resolve(_ context.Context, q front.Request) (front.Stream, *front.Destination, error) {
 	if s.Elsewhere != nil {
-		if url := s.Elsewhere(at); url != "" {
-			return nil, &front.Elsewhere{URL: url}
+		if url := s.Elsewhere(q.At); url != "" {
+			return nil, &front.Destination{URL: url}, nil
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	b, st, err := s.find(at)
-	if b != nil && st == nil && (purpose == front.ToAppend && b.config.CreateStreamOnAppend || purpose == front.ToRead && b.config.CreateStreamOnRead) {
-		if err := front.CheckNewStream(ctx, b.config); err != nil {
-			return nil, err
+	b, st, err := s.find(q.At)
+	if b != nil && st == nil && (q.Purpose == front.ToAppend && b.config.CreateStreamOnAppend || q.Purpose == front.ToRead && b.config.CreateStreamOnRead) {
+		if err := q.CheckNew(b.config); err != nil {
+			return nil, nil, err
 		}
-		st, err = s.newStream(b, at.Stream, front.NewStreamConfig(ctx), ""), nil
+		st, err = s.newStream(b, q.At.Stream, q.NewConfig, ""), nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return &open{stream: st, latency: s.Latency}, nil
+	return &open{stream: st, latency: s.Latency}, nil, nil
+}
+
+// Open is Resolve for a test that uses a stream of this service itself.
+func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
+	stream, _, err := s.Resolve(ctx, front.Request{At: at, Purpose: purpose})
+	return stream, err
 }

@@ -155,11 +155,13 @@ type open struct {
 	caughtUp uint64
 }
 
-func (o *open) ID() string { return o.id }
-func (o *open) Close()     {}
-
-// Cipher implements front.Encryptable.
-func (o *open) Cipher() string { return valueOf(o.info.Cipher) }
+func (o *open) ID() string              { return o.id }
+func (o *open) Close()                  {}
+func (o *open) Keep()                   {}
+func (o *open) Expect(_, _ uint64)      {}
+func (o *open) Config() s2.StreamConfig { return s2.StreamConfig{} }
+func (o *open) LastBatch() func() bool  { return func() bool { return false } }
+func (o *open) Cipher() string          { return valueOf(o.info.Cipher) }
 
 func (o *open) Tail(context.Context) (s2.Position, error) {
 	o.mu.Lock()

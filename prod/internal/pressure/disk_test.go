@@ -21,7 +21,7 @@ func TestAFullDiskIsNoFullQuota(t *testing.T) {
 		g := Gauge{MeasureDisk: func() exec.MetastoreDisk {
 			return exec.MetastoreDisk{Folder: "/fast/pebble", Bytes: 5000, FreeBytes: free.Load(), ReserveBytes: reserve}
 		}}
-		go g.Run(t.Context(), fakeEtcd{space: core.Space{InUse: inUse, Quota: quota}}.MemberSpace, 0, slog.New(slog.NewTextHandler(&log, nil)))
+		go g.Run(t.Context(), fakeEtcd{space: core.Space{InUse: inUse, Quota: quota}}.Space, 0, slog.New(slog.NewTextHandler(&log, nil)))
 		for _, c := range []struct{ free, refusedUpTo, plannedQuota int64 }{
 			{0, core.SlowRewrites, inUse},
 			{reserve, 0, inUse},

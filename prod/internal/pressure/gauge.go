@@ -18,7 +18,7 @@ import (
 	"nova/prod/exec"
 )
 
-// Source is exec.MeasuredDatabase.MemberSpace.
+// Source is exec.MeasuredDatabase.Space.
 type Source func(context.Context) (member uint64, space core.Space, alarm bool, err error)
 
 // DefaultQuota is that of etcd.

@@ -19,7 +19,7 @@ type fakeEtcd struct {
 	outcome core.Outcome
 }
 
-func (e fakeEtcd) MemberSpace(context.Context) (uint64, core.Space, bool, error) {
+func (e fakeEtcd) Space(context.Context) (uint64, core.Space, bool, error) {
 	return 0, e.space, false, nil
 }
 
@@ -31,7 +31,7 @@ func TestTheFlagCountsOnlyWithoutAReportedQuota(t *testing.T) {
 	for _, c := range []struct{ reported, flag, want int64 }{{0, 0, DefaultQuota}, {0, 100, 100}, {50, 100, 50}, {500, 100, 500}} {
 		synctest.Test(t, func(t *testing.T) {
 			var g Gauge
-			go g.Run(t.Context(), fakeEtcd{space: core.Space{InUse: 7, Quota: c.reported}}.MemberSpace, c.flag, slog.New(slog.DiscardHandler))
+			go g.Run(t.Context(), fakeEtcd{space: core.Space{InUse: 7, Quota: c.reported}}.Space, c.flag, slog.New(slog.DiscardHandler))
 			synctest.Wait()
 			if got := g.Space(); got != (core.Space{InUse: 7, Quota: c.want}) {
 				t.Errorf("%+v: %+v", c, got)
@@ -101,7 +101,7 @@ type trio struct {
 	next  int
 }
 
-func (e *trio) MemberSpace(context.Context) (uint64, core.Space, bool, error) {
+func (e *trio) Space(context.Context) (uint64, core.Space, bool, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.next = (e.next + 1) % len(e.inUse)
@@ -112,7 +112,7 @@ func TestTheFullestMemberCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g Gauge
 		e := &trio{inUse: []int64{41, 81, 81}}
-		go g.Run(t.Context(), e.MemberSpace, 0, slog.New(slog.DiscardHandler))
+		go g.Run(t.Context(), e.Space, 0, slog.New(slog.DiscardHandler))
 		becomes := func(want int64, within time.Duration, inUse ...int64) {
 			t.Helper()
 			e.mu.Lock()

@@ -3,7 +3,6 @@
 package resolve
 
 import (
-	"context"
 	"net/http"
 
 	"nova/prod/internal/tenant"
@@ -47,20 +46,6 @@ type Try struct {
 type Destination struct {
 	URL     string
 	Assigns bool // the stream has no leader, and that server should become it
-}
-
-// Details is what the front uses of an open stream beyond front.Stream.
-type Details interface {
-	Expect(records, bytes uint64) // see front.Pager
-	Cipher() string               // see front.Encryptable
-	// Keep spares the stream from delete-on-empty until it is closed, so that a quiet producer or
-	// follower does not lose it.
-	Keep()
-	// Config returns the stream's complete configuration, or the zero value if that is not known.
-	Config() s2.StreamConfig
-	// LastBatch returns a test, which never blocks, of whether the batch that the stream's appender has
-	// just taken is acknowledged. Its promise then returns at once.
-	LastBatch() (acknowledged func() bool)
 }
 
 // Intent is what a client's request will do with its stream. The zero value is that of a Go caller.
@@ -128,17 +113,4 @@ func checkFirstBatch(in *s2.AppendInput, mode s2.TimestampingMode) error {
 		return &s2.SeqNumMismatch{}
 	}
 	return nil
-}
-
-type intentKey struct{}
-
-// WithIntent returns the context for front.Service.Open, which has no argument for an intent.
-func WithIntent(ctx context.Context, in Intent) context.Context {
-	return context.WithValue(ctx, intentKey{}, in)
-}
-
-// IntentOf returns what WithIntent has put into a context, or the zero value.
-func IntentOf(ctx context.Context) Intent {
-	in, _ := ctx.Value(intentKey{}).(Intent)
-	return in
 }

@@ -21,7 +21,7 @@ import (
 // servingPath are the packages that decide what clients are told.
 var servingPath = []string{
 	"prod/daemon/internal/gate", "prod/daemon/internal/ingest", "prod/daemon/internal/readahead",
-	"prod/front", "prod/front/internal/duplex", "prod/front/internal/forward", "prod/streams", "prod/streams/internal/routes",
+	"prod/front", "prod/front/internal/duplex", "prod/front/internal/forward", "prod/streams",
 }
 
 // host are all counted packages. The adapters of real stores have conformance suites instead.

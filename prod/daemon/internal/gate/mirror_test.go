@@ -23,7 +23,7 @@ type followed struct {
 	silent atomic.Bool
 }
 
-func (*followed) MemberSpace(context.Context) (uint64, core.Space, bool, error) {
+func (*followed) Space(context.Context) (uint64, core.Space, bool, error) {
 	panic("not for a gate")
 }
 func (*followed) History(context.Context, int64) (int64, int64, error) { panic("not for a gate") }
