@@ -75,23 +75,23 @@ type Dials struct {
 	ParkAfter    int // definite failures before a marker is parked
 	FarAhead     Ms  // a marker that is due later than this was dated by a wrong clock
 
-	// Extensions of the specification (docs/internals/findings.md). Zero turns a threshold or a poll off, never a fix.
+	// Extensions of the specification (docs/internals/findings.md). Zero turns off only what a host sets, never a fix.
 	StagedBytes   int64 `json:",omitzero"` // slots that rewrites may count on finding in the fetch cache; an auditor's host sets it, and only then are markers ripened early
 	SpreadSlots   int   `json:",omitzero"` // a stream with records in this many slots is rewritten after the linger
 	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows; a crossing in one leaves its quiet streams alone
 	TailFillFloor int64 `json:",omitzero"` // a tail-fill that copies more merges objects by their size
 	LateSweep     Ms    `json:",omitzero"` // how often an auditor looks for writes that landed after RequestLife; hosts set it
 	LateRows      int   `json:",omitzero"` // keys of settled objects that stay watched for such writes
-	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this; zero: of GateRetry
-	StreamIdle    Ms    `json:",omitzero"` // a star may drop a stream from memory that was not used for this long; zero: never
-	SlotsAhead    int   `json:",omitzero"` // slots that a settlement reads at the same time, at most; zero also has it absorb one transaction at a time
+	TrimBucket    Ms    `json:",omitzero"` // a trim brings the retention duty at the next multiple of this
+	StreamIdle    Ms    `json:",omitzero"` // a star may drop a stream from memory that was not used for this long
+	SlotsAhead    int   `json:",omitzero"` // slots that a settlement reads at the same time, at most
 	BackupEvery   Ms    `json:",omitzero"` // how often the metastore is backed up; a host that keeps the change log sets it, and only then do deletes wait for the floor
 	MinReplicas   int   `json:",omitzero"` // a star acknowledges no slot that is in fewer stores, and refuses appends while its chain has fewer
 	DamageEvery   Ms    `json:",omitzero"` // how often an auditor reads the rows of damage/; hosts set it
 	AbsorbRate    int   `json:",omitzero"` // streams a second whose rows a star writes; one that has more absorbs less often, in long batches
-	AbsorbAtMost  Ms    `json:",omitzero"` // with AbsorbRate: from the beginning of one absorb to that of the next
-	BacklogSlots  int   `json:",omitzero"` // with AbsorbRate: slots that wait for the absorb, and slots of a long batch, at most
-	BacklogBytes  int64 `json:",omitzero"` // with AbsorbRate: the same for their small chunks, see plan.SlotWeight
+	AbsorbAtMost  Ms    `json:",omitzero"` // from the beginning of one absorb to that of the next
+	BacklogSlots  int   `json:",omitzero"` // slots that wait for the absorb, and slots of a long batch, at most
+	BacklogBytes  int64 `json:",omitzero"` // the same for their small chunks, see plan.SlotWeight
 	ManySlots     int   `json:",omitzero"` // a rewrite that reads small chunks of this many slots first tries without their footers
 	KeepDropped   Ms    `json:",omitzero"` // intact slots above a cut stay this long after the chain was swept; hosts set it
 	KeptStreams   int   `json:",omitzero"` // a star drops no idle stream while it has no more than these
@@ -178,16 +178,16 @@ func (d *Dials) Check() error {
 		return fmt.Errorf("%d shards: 1 to 4096", d.Shards)
 	case d.Pipeline < 1 || d.Pipeline > 64:
 		return fmt.Errorf("pipeline of %d slots: 1 to 64", d.Pipeline)
-	case d.StagedBytes < 0 || d.SpreadSlots < 0 || d.DenseStreams < 0 || d.TailFillFloor < 0 || d.TrimBucket < 0:
-		return fmt.Errorf("one of StagedBytes, SpreadSlots, DenseStreams, TailFillFloor and TrimBucket is negative: give 0 or more")
-	case d.StreamIdle < 0 || d.SlotsAhead < 0 || d.SlotsAhead > 1024:
-		return fmt.Errorf("streams are idle after %d ms, and %d slots are read ahead: give 0 or more, and at most 1024 slots", d.StreamIdle, d.SlotsAhead)
+	case d.StagedBytes < 0:
+		return fmt.Errorf("StagedBytes is %d: give 0 or more", d.StagedBytes)
+	case min(d.SpreadSlots, d.DenseStreams, d.AbsorbRate, d.ManySlots) < 1 || d.TailFillFloor < 1 || d.TrimBucket < 1:
+		return fmt.Errorf("one of SpreadSlots, DenseStreams, AbsorbRate, ManySlots, TailFillFloor and TrimBucket is below 1: give 1 or more")
+	case d.StreamIdle < 1 || d.SlotsAhead < 1 || d.SlotsAhead > 1024:
+		return fmt.Errorf("streams are idle after %d ms, and %d slots are read ahead: give 1 or more, and at most 1024 slots", d.StreamIdle, d.SlotsAhead)
 	case d.ErasureDelay < 0:
 		return fmt.Errorf("ErasureDelay is %d ms: give 0 for the default, or more", d.ErasureDelay)
-	case d.AbsorbRate < 0 || d.ManySlots < 0:
-		return fmt.Errorf("AbsorbRate is %d and ManySlots %d: give 0 to turn either off", d.AbsorbRate, d.ManySlots)
-	case d.AbsorbRate > 0 && (d.AbsorbAtMost < 1 || d.BacklogBytes < 1 || d.BacklogSlots < 2 || d.BacklogSlots > maxBacklogSlots):
-		return fmt.Errorf("a star absorbs after %d ms at most, and keeps %d slots and %d bytes until then: with AbsorbRate each is above zero, and the slots are 2 to %d", d.AbsorbAtMost, d.BacklogSlots, d.BacklogBytes, maxBacklogSlots)
+	case d.AbsorbAtMost < 1 || d.BacklogBytes < 1 || d.BacklogSlots < 2 || d.BacklogSlots > maxBacklogSlots:
+		return fmt.Errorf("a star absorbs after %d ms at most, and keeps %d slots and %d bytes until then: each is above zero, and the slots are 2 to %d", d.AbsorbAtMost, d.BacklogSlots, d.BacklogBytes, maxBacklogSlots)
 	case d.MarkersPerEra < 1 || d.MemberWidth < 1 || d.DrainWidth < 1 || d.ScanPage < 1 || d.SettleBatch < 1 || d.DeleteBatch < 1 || d.DeleteBatch > 1000:
 		return fmt.Errorf("a width, page or batch is out of bounds: each is at least 1, a delete batch at most 1000")
 	}
@@ -198,12 +198,7 @@ func (d *Dials) Check() error {
 const maxBacklogSlots = 1 << 14
 
 // BatchSlots is how many slots a batch has at most.
-func (d *Dials) BatchSlots() int {
-	if d.AbsorbRate == 0 {
-		return d.SettleBatch
-	}
-	return max(d.SettleBatch, d.BacklogSlots)
-}
+func (d *Dials) BatchSlots() int { return max(d.SettleBatch, d.BacklogSlots) }
 
 // specScanPage is production's Dials.ScanPage.
 const specScanPage = 64
@@ -225,16 +220,9 @@ func (d *Dials) LimitBytes(most int64) int64 {
 	return min(most, d.PartMin*int64(d.Limit(specScanPage)))
 }
 
-// UsesNotices reports whether machines heed the notice rows. They always do, if the rows exist.
-func (d *Dials) UsesNotices() bool { return true }
-
 // KeepsBackups reports whether a host keeps the change log and answers FloorQueue. Every host of
 // production does.
 func (d *Dials) KeepsBackups() bool { return d.BackupEvery > 0 }
-
-// ChecksDamage reports whether machines check what they copy, and record and pass over damaged
-// objects. They always do.
-func (d *Dials) ChecksDamage() bool { return true }
 
 // NotAfter is the NotAfter of requests that are sent under a right, by the time of the
 // right's last confirmation.

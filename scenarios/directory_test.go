@@ -35,7 +35,7 @@ func TestDirectoriesConform(t *testing.T) {
 		if reply, _ := store.Do(t.Context(), core.Stat(core.Obj{Store: name, Key: "k"}), nil); reply.Outcome != core.Unknown {
 			t.Errorf("a directory without the cluster's object answers %s", reply.Outcome)
 		}
-		must(store.WriteCluster(t.Context(), cluster))
+		must(store.WriteCluster(t.Context(), cluster, format.Newest()))
 		must(store.RewriteCluster(t.Context(), cluster, format.Newest()))
 		_, err = store.Probe(t.Context())
 		must(err)

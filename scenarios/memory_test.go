@@ -45,7 +45,7 @@ func newInMemory(t *testing.T) inMemory {
 	for i, name := range buckets {
 		store, err := endpoint.Store(name, s3store.Bucket{Name: names[i]})
 		must(err)
-		must(store.WriteCluster(t.Context(), stores.S3.Cluster))
+		must(store.WriteCluster(t.Context(), stores.S3.Cluster, format.Newest()))
 		o.Stores[name] = store
 	}
 	driver, err := exec.New(o)

@@ -2,7 +2,6 @@ package scenarios_test
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"os"
 	"os/exec"
@@ -15,11 +14,9 @@ import (
 	"nova/faults"
 	"nova/faults/mutants"
 	"nova/internal/testkit/tier"
-	"nova/sim"
 	"nova/sim/record"
 	"nova/sim/replay"
 	"nova/sim/story"
-	"nova/sim/world"
 )
 
 // regressed is every record of regress, by its file's name.
@@ -63,52 +60,6 @@ func TestRegress(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A record keeps the protocol of its run, which may be format 1's. Its requests and faults must do no
-// harm in a new cluster either.
-func TestRegressInANewCluster(t *testing.T) {
-	var claimedAtCreation, refs int
-	for path, rec := range regressed(t) {
-		if rec.Origin != nil { // It begins with the rows and machines of a real cluster.
-			continue
-		}
-		t.Run(strings.TrimSuffix(filepath.Base(path), record.Ext), func(t *testing.T) {
-			watch := func(e *sim.Event) {
-				if creates(e, "lease/stream/") {
-					t.Errorf("%s takes a stream's lease", e.Proc)
-				}
-				if creates(e, "stream/") && creates(e, "writer/") {
-					claimedAtCreation++
-				}
-				if creates(e, "ref/") {
-					refs++
-				}
-			}
-			if r := record.Repeat(inANewCluster(*rec), sim.Config{Scene: replay.Scene, Watch: watch}); r.Breach != nil {
-				t.Errorf("%s\n%s", r.Breach, r.Fit)
-			}
-		})
-	}
-	if claimedAtCreation == 0 || refs == 0 {
-		t.Errorf("%d streams were claimed at their creation, and %d refs written", claimedAtCreation, refs)
-	}
-}
-
-func creates(e *sim.Event, prefix string) bool {
-	return slices.ContainsFunc(e.Changes, func(c world.Change) bool { return c.New && strings.HasPrefix(c.Key, prefix) })
-}
-
-// inANewCluster returns a record that has claims from its first instant, and settles chains as
-// production does.
-func inANewCluster(rec record.Record) *record.Record {
-	options := *cmp.Or(rec.Options, new(sim.OptionsByDials(&rec.Dials)))
-	options.Leases, options.Format2, options.LedCreates = false, false, true
-	rec.Options = &options
-	rec.Dials.SlotsAhead = cmp.Or(rec.Dials.SlotsAhead, 8)
-	upgrade := &record.Line{Do: record.DoAsk, Ask: &sim.Request{Kind: sim.AskSwitch.String()}}
-	rec.Lines = append([]*record.Line{upgrade}, rec.Lines...)
-	return &rec
 }
 
 // Each file names a bug that there is; where the bug is put into the source again,

@@ -52,16 +52,15 @@ func DrawDials(t *Tape) core.Dials {
 	return d
 }
 
-// drawExtensions draws the thresholds that extend the specification. The lowest draws are the
-// defaults of a record, which omits a dial that is zero: so they must leave every extension at zero.
+// drawExtensions draws the thresholds that extend the specification.
 func drawExtensions(t *Tape, d *core.Dials) {
 	d.StagedBytes = [...]int64{0, 0, 1500, 6000}[t.Choose(4)]
-	d.SpreadSlots = [...]int{0, 0, 3, 12}[t.Choose(4)]
-	d.DenseStreams = t.Choose(4)
-	d.TailFillFloor = [...]int64{0, 0, 200, 1500}[t.Choose(4)]
-	d.TrimBucket = [...]core.Ms{0, 150, 600, 1200}[t.Choose(4)]
-	d.StreamIdle, d.KeptStreams, d.SlotsAhead = 0, 0, 0
-	d.AbsorbRate, d.AbsorbAtMost, d.BacklogSlots, d.BacklogBytes, d.ManySlots = 0, 0, 0, 0, 0
+	d.SpreadSlots = [...]int{512, 24, 3, 12}[t.Choose(4)]
+	d.DenseStreams = [...]int{4, 1, 2, 3}[t.Choose(4)]
+	d.TailFillFloor = [...]int64{6000, 3000, 200, 1500}[t.Choose(4)]
+	d.TrimBucket = [...]core.Ms{300, 150, 600, 1200}[t.Choose(4)]
+	d.KeptStreams, d.SlotsAhead = 0, 1
+	d.AbsorbAtMost, d.BacklogSlots = d.AbsorbEvery, max(d.SettleBatch, 2) // No batch is long.
 }
 
 // likeProduction holds for half of the seeds. Their runs have every extension on.
@@ -71,7 +70,7 @@ func likeProduction(choose chooser) bool { return choose("like production", 2) =
 func enableExtensions(choose chooser, d *core.Dials) {
 	d.DamageEvery = d.PollEvery
 	d.LateSweep, d.LateRows = 2*d.ReadGrace, [...]int{1, 2, 8192, 8192}[choose("LateRows", 4)]
-	d.TrimBucket, d.KeepDropped = cmp.Or(d.TrimBucket, 300), 2*d.RequestLife
+	d.KeepDropped = 2 * d.RequestLife
 	d.StreamIdle = [...]core.Ms{100, 3000}[choose("StreamIdle", 2)]
 	if d.PollEvery <= 450 && choose("seldom probes", 2) == 0 { // As in production, auditors find a dead star before its marker does.
 		d.LiveHeadProbe = 3000
@@ -93,9 +92,7 @@ func enableExtensions(choose chooser, d *core.Dials) {
 	if all {
 		d.KeptStreams = [...]int{1, 1, 1, 4}[choose("KeptStreams", 4)]
 		d.StagedBytes = cmp.Or(d.StagedBytes, 20_000)
-		d.SpreadSlots = cmp.Or(d.SpreadSlots, 24)
-		d.DenseStreams = cmp.Or(d.DenseStreams, 4)
-		d.TailFillFloor = cmp.Or(d.TailFillFloor, 3000)
+		d.SpreadSlots = min(d.SpreadSlots, 24)
 	}
 }
 

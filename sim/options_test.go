@@ -25,23 +25,20 @@ func hasEveryExtension(d core.Dials) bool {
 }
 
 func TestHalfOfTheSeedsAreLikeProduction(t *testing.T) {
-	all, leases := 0, 0
+	all := 0
 	for seed := range uint64(1000) {
 		s := sim.New(sim.Config{Seed: seed})
 		s.DrawBackups()
 		if err := s.Dials.Check(); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		switch {
-		case s.Options.Leases:
-			leases++
-		case hasEveryExtension(s.Dials):
+		if hasEveryExtension(s.Dials) {
 			all++
 		}
 	}
-	t.Logf("%d seeds have every extension on, and %d keep leases", all, leases)
-	if all < 450 || leases < 100 {
-		t.Error("want at least 450 and 100")
+	t.Logf("%d seeds have every extension on", all)
+	if all < 450 {
+		t.Error("want at least 450")
 	}
 }
 
@@ -50,11 +47,11 @@ func TestMostSeedsRunAsANewCluster(t *testing.T) {
 	for seed := range uint64(1000) {
 		s := sim.New(sim.Config{Seed: seed})
 		s.DrawBackups()
-		if o := &s.Options; s.Dials.KeepsBackups() && !o.Leases && !o.Format2 && o.LedCreates {
+		if o := &s.Options; s.Dials.KeepsBackups() && o.LedCreates {
 			n++
 		}
 	}
-	t.Logf("%d seeds have backups, the newest format throughout, and claims at creation", n)
+	t.Logf("%d seeds have backups and claims at creation", n)
 	if n < 550 {
 		t.Error("want at least 550")
 	}
@@ -88,7 +85,7 @@ func TestMostSeedsAcknowledgeRecords(t *testing.T) {
 
 func TestARecordKeepsItsOptions(t *testing.T) {
 	skipAfterViolation(t)
-	options := sim.Options{Leases: true, DeleteOnEmpty: true, Hardship: sim.FullThenSetBack}
+	options := sim.Options{LedCreates: true, DeleteOnEmpty: true, Hardship: sim.FullThenSetBack}
 	first := record.Run(sim.Config{Seed: 1, Options: &options, Effects: 500, Instant: true, Scene: clients.Nova})
 	read, err := record.Decode(first.Record.Encode())
 	if err != nil {

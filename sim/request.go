@@ -183,7 +183,6 @@ const (
 	AskMisdate      // a marker is dated years ahead
 	AskSeek         // a reader seeks the timestamp in SeqNum
 	AskDeleteBasin  // a client deletes the basin, or a process joins its deletion
-	AskSwitch       // the cluster switches to format 2: leases end, and notices begin
 	AskEnd          // a reader finds the end of a stream without its leader
 	AskDisaster     // the metastore is lost, set back or filled
 	AskSetting      // a client puts or deletes the row in Key, which only the change log keeps
@@ -195,7 +194,7 @@ const (
 )
 
 var requestKindNames = [requestKinds]string{"create", "open", "append", "tail", "trim", "delete", "policy", "read", "fetch", "serve-read", "unpark", "close", "reopen", "decommission", "pause",
-	"renew", "lose", "damage", "accept", "misdate", "seek", "delete-basin", "switch", "find-end", "disaster", "setting",
+	"renew", "lose", "damage", "accept", "misdate", "seek", "delete-basin", "find-end", "disaster", "setting",
 	"stores", "retire", "damage-backup", "crash"}
 
 func (q RequestKind) String() string {

@@ -68,7 +68,6 @@ func (s *Sim) drawTheme() {
 	o.SecondFaults = o.SecondFaults || o.Theme != NoTheme
 	o.Trials = keepsBackups(s.choose) || s.choose("trials", 2) == 0
 	hasDamage := o.Theme == DamagedObjects || o.Theme == DamagedSlots
-	o.Format2 = hasDamage && s.choose("format 2", 6) == 0
 	settlesSoon := hasDamage || o.Theme == LateSlots || o.Theme == Deletions
 	if settlesSoon {
 		d.Linger, d.AgeCap = [core.Classes]core.Ms{150, 150}, [core.Classes]core.Ms{400, 300}

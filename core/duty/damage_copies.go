@@ -30,7 +30,7 @@ type CopyCheck struct {
 	Bad      []core.Store // immutable
 	Unknown  []core.Store // that gave no definite answer; immutable
 	Intact   bool         // some store has an intact copy
-	Recorded bool         // a row says what was found; before format 3 none can
+	Recorded bool         // a row says what was found
 }
 
 type copyCheckStep uint8
@@ -42,7 +42,6 @@ const (
 	copyCheckChunks
 	copyCheckFindBatch
 	copyCheckReadRow
-	copyCheckReadFormat
 	copyCheckWriteRow
 )
 
@@ -111,16 +110,11 @@ func (c *CopyCheck) Step(t core.Turn, e *core.Env, key string, stores []core.Sto
 			if _, definite := reply.Found(); !definite {
 				return core.Again
 			}
-			c.row, c.step = reply.Row(keys.DamagedCopies(key)), copyCheckReadFormat
+			c.row, c.step = reply.Row(keys.DamagedCopies(key)), copyCheckWriteRow
 			if next := c.nextValue(t.Now, stores); next == c.row.Val {
 				c.Recorded = next != ""
 				return core.Done
 			}
-		case copyCheckReadFormat:
-			if allowed, v := c.hasFormat3(t); !allowed {
-				return v
-			}
-			c.step = copyCheckWriteRow
 		case copyCheckWriteRow:
 			v := c.do(t, func() core.Op {
 				if next := c.nextValue(t.Now, stores); next != "" {

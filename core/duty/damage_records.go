@@ -51,7 +51,6 @@ const (
 	recordCheckFindPlace
 	recordCheckReadRow
 	recordCheckInspect
-	recordCheckReadFormat
 	recordCheckPutRow
 	recordCheckDropRow
 )
@@ -121,11 +120,6 @@ func (c *RecordCheck) Step(t core.Turn, e *core.Env, s Suspect) core.Verdict {
 			if c.Recorded = c.Found.Encode() == c.row.Val; c.Recorded || s.ReadOnly {
 				return core.Done
 			}
-			c.step = recordCheckReadFormat
-		case recordCheckReadFormat:
-			if allowed, v := c.hasFormat3(t); !allowed {
-				return v
-			}
 			c.step = recordCheckPutRow
 		case recordCheckPutRow: // If the ref has changed, the object may be gone by right.
 			rev, v := c.commit(t, func() core.Op {
@@ -193,10 +187,4 @@ func (c *RecordCheck) entry() int {
 // names reports whether a ref was found to name live records in an object.
 func (c *RecordCheck) names(object string) bool {
 	return c.Place.Replicas != nil && c.Place.Replicas[0].Key == object
-}
-
-// hasFormat3 reports whether the cluster's format is 3 or later. If not, the verdict is the caller's.
-func (d *task) hasFormat3(t core.Turn) (bool, core.Verdict) {
-	cluster, v := lookup(d, t, keys.ClusterKey, format.DecodeMembership)
-	return v == core.Done && (cluster.Rev == 0 || cluster.Val.Format() >= format.Format3), v
 }

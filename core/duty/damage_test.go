@@ -40,16 +40,9 @@ func TestDamagedLogObject(t *testing.T) {
 			t.Errorf("%s, the row names %v, not %v", when, got.Bad, bad)
 		}
 	}
-	setFormat := func(v format.Version) {
-		l.PutRow(keys.ClusterKey, format.Membership{Cluster: format.Cluster{ID: "id", Name: "name"}, Stores: stores, Upgrade: format.Upgrade{To: v}}.Encode())
-	}
 
-	setFormat(format.Format2)
 	check()
-	want("in format 2")
-	setFormat(format.Format3)
-	check()
-	want("in format 3", "b")
+	want("at first", "b")
 	copies["b"] = core.Reply{Outcome: core.Unknown}
 	watch()
 	want("without an answer", "b")

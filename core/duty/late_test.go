@@ -103,18 +103,15 @@ func TestLateRowsAreBounded(t *testing.T) {
 }
 
 // Spec C14, OR5.
-func TestFormat1GetsNoLateRows(t *testing.T) {
-	for rows, upgrade := range []format.Upgrade{{}, {To: format.Format2}} {
-		l := newLab(t)
-		l.Dials.LateSweep = 60_000
-		l.PutRow(keys.ClusterKey, format.Membership{Cluster: format.Cluster{ID: "id", Name: "name"}, Stores: []core.Store{"std"}, Upgrade: upgrade}.Encode())
-		key := keys.Settled{Bucket: "b", Stream: 1}.Key()
-		shard := keys.ShardOfObject(key, l.Dials.Shards)
-		l.PutRow(keys.DueOrphan(shard, key), format.Intent{Store: "std", Birth: l.Now}.Encode())
-		l.PutRow(keys.SchedOrphan(shard, l.Now, key), "")
-		if drainOrphans(l); len(l.Keys("late/")) != rows {
-			t.Errorf("%+v: %v, want %d rows", upgrade, l.Keys("late/"), rows)
-		}
+func TestAResolvedIntentLeavesItsKeyWatched(t *testing.T) {
+	l := newLab(t)
+	l.Dials.LateSweep = 60_000
+	key := keys.Settled{Bucket: "b", Stream: 1}.Key()
+	shard := keys.ShardOfObject(key, l.Dials.Shards)
+	l.PutRow(keys.DueOrphan(shard, key), format.Intent{Store: "std", Birth: l.Now}.Encode())
+	l.PutRow(keys.SchedOrphan(shard, l.Now, key), "")
+	if drainOrphans(l); len(l.Keys("late/")) != 1 {
+		t.Errorf("the rows are %v", l.Keys("late/"))
 	}
 }
 

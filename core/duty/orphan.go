@@ -43,8 +43,8 @@ import (
 // If orphanCheckDamage finds the records intact or no longer live, it deletes any row about their damage.
 // For an intact object, that transaction also arms a reap-check.
 //
-// To resolve is orphanReadFormat and orphanResolve: { M@, sched@ ; −M, −sched, +late/{object} }. The
-// row of late/, which needs format 2 and Dials.LateSweep, watches the key for stragglers. If the late
+// To resolve is orphanResolve: { M@, sched@ ; −M, −sched, +late/{object} }. The
+// row of late/, which needs Dials.LateSweep, watches the key for stragglers. If the late
 // sweep finds a dead object or an upload there, it sends { M∅ ; +M{condemned, look=none}, +sched }.
 // Otherwise it drops a row beyond the newest LateRows: { late@ ; −late } (decision 0120).
 //
@@ -63,7 +63,6 @@ type Orphan struct {
 	uploads   []core.Item // one listing of them; immutable
 	listings  uint8       // how many listings had uploads
 	aborts    core.Group[core.Call]
-	watchLate bool // the resolve puts a row of late/
 	unaborted bool // an upload of the listing may still stand
 }
 
@@ -79,7 +78,6 @@ const (
 	orphanRecordLook
 	orphanDecide
 	orphanDelete
-	orphanReadFormat
 	orphanResolve
 	orphanFindCopy
 	orphanCheckDamage
@@ -186,7 +184,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 		case orphanRecordLook: // 5. Write down the first look, and when. Nothing is deleted yet: what is dead now may have been visible a moment ago.
 			return d.do(t, func() core.Op { return d.recordLook(t, e, &j) })
 		case orphanDecide: // 6. The second look decides.
-			d.step = orphanReadFormat
+			d.step = orphanResolve
 			switch found := d.probe.Found; {
 			case found == plan.Stand || found == plan.GCWorthy || j.intent.Look == format.LookVisible:
 				t.Note(core.NoteOrphanVisible, 1) // Whoever has retired its last ref since has armed a reap-check.
@@ -214,22 +212,13 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return v
 			}
 			t.NoteOf(core.NoteOrphanReclaimed, 1, j.due.Object)
-			d.step = orphanReadFormat
-		case orphanReadFormat: // Format 1 has no rows of late/.
-			if e.Dials.LateSweep > 0 {
-				cluster, v := lookup(&d.task, t, keys.ClusterKey, format.DecodeMembership)
-				if v != core.Done {
-					return v
-				}
-				d.watchLate = cluster.Rev == 0 || cluster.Val.Format() >= format.Format2
-			}
 			d.step = orphanResolve
 		case orphanResolve: // 7. A ref names the object, or it is gone; no upload is left.
 			if !d.call.Sent() && j.early(t, e) {
 				return core.Again
 			}
 			return d.do(t, func() core.Op {
-				if d.watchLate {
+				if e.Dials.LateSweep > 0 {
 					return j.due.Resolve(core.Put(keys.Late(j.object), j.due.Row.Val))
 				}
 				return j.due.Resolve()

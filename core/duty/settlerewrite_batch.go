@@ -135,7 +135,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite, eras i
 // nameStreams lists the streams that are left to judge, and limits their windows.
 func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrite) {
 	all := b.namedStreams()
-	dense := d.DenseStreams > 0 && len(all) >= d.DenseStreams
+	dense := len(all) >= d.DenseStreams
 	era.dense = era.dense || dense
 	byLinger := b.limits.sizeTrigger > 0
 	if len(all) > 1 && d.StagedBytes > 0 {
@@ -145,7 +145,7 @@ func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrit
 	b.streams = slices.DeleteFunc(all, era.hasRewritten)
 	t.Note(core.NoteMemberCovered, int64(len(all)-len(b.streams)))
 	switch {
-	case !byLinger || d.SpreadSlots == 0:
+	case !byLinger:
 	case b.marker.Ready == plan.SpreadReady(d, &b.marker):
 		b.keepTriggered(d, math.MaxInt64)
 	case dense: // To ask each stream whether it has crossed would read the whole backlog.

@@ -25,7 +25,6 @@ const (
 	aheadDeleteSlots
 	aheadRaiseTrimmed
 	aheadFindGap
-	aheadReadFormat
 	aheadBeginGrace
 	aheadComeBack
 	aheadResolve
@@ -86,14 +85,6 @@ func (a *trimAhead) run(t core.Turn, e *core.Env, due *Due, d *TrimCheck) core.V
 				return v
 			}
 			a.step = a.findGap(page, d.checkpoint)
-		case aheadReadFormat:
-			allowed, v := d.hasFormat3(t)
-			if v != core.Done {
-				return v
-			}
-			if a.step = aheadResolve; allowed {
-				a.step = aheadBeginGrace
-			}
 		case aheadBeginGrace:
 			return d.do(t, func() core.Op {
 				next := d.cursors.Val
@@ -131,7 +122,7 @@ func (a *trimAhead) findGap(page *core.Reply, checkpoint uint64) aheadStep {
 	case more:
 		return aheadFindGap
 	case a.from < a.end:
-		return aheadReadFormat
+		return aheadBeginGrace
 	}
 	return aheadResolve
 }

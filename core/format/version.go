@@ -49,13 +49,15 @@ type Upgrade struct {
 // Format returns the format that the cluster's processes write.
 func (m Membership) Format() Version { return max(m.Upgrade.To, Format1) }
 
-// Finished returns the highest format whose upgrade is finished. An upgrade passes through every
-// format, and begins one only when it has finished the one before.
-func (m Membership) Finished() Version {
-	if m.Upgrade.Unfinished {
-		return m.Format() - 1
+// IsCurrent reports whether this release serves the cluster.
+func (m Membership) IsCurrent() bool { return m.Upgrade == Upgrade{To: Newest()} }
+
+// String describes it for people.
+func (u Upgrade) String() string {
+	if u.Unfinished {
+		return "an unfinished upgrade to format " + u.To.String()
 	}
-	return m.Format()
+	return "format " + max(u.To, Format1).String()
 }
 
 // The cluster's row has the layout of format 1 in every format, because a release of format 1
@@ -104,17 +106,4 @@ func parseVersion(number string) (Version, bool) {
 // It is the only row that a release of format 0 checks as it starts.
 func EncodeGeneration(generation uint32, v Version) string {
 	return EncodeNumber(uint64(generation)) + v.Notice()
-}
-
-// ProcessSuffix ends the name of a process whose highest format is v.
-func (v Version) ProcessSuffix() string { return ".f" + v.String() }
-
-// KnownTo returns the highest format that the process with this name knows.
-func KnownTo(process string) Version {
-	if at := strings.LastIndex(process, ".f"); at >= 0 {
-		if v, ok := parseVersion(process[at+len(".f"):]); ok {
-			return v
-		}
-	}
-	return Format1
 }

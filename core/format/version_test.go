@@ -19,11 +19,3 @@ func TestTheClusterRowCarriesItsFormat(t *testing.T) {
 		t.Errorf("the row of format 2 is %q", now.Encode())
 	}
 }
-
-func TestProcessNamesTellTheirFormat(t *testing.T) {
-	for name, want := range map[string]Version{"a-f234567234": 1, "a.f2-abcdefghij": 1, "": 1, "a-abcdefghij" + Format2.ProcessSuffix(): 2, "a.f2-x.f10": 10} {
-		if got := KnownTo(name); got != want {
-			t.Errorf("%q knows format %d, want %d", name, got, want)
-		}
-	}
-}

@@ -24,6 +24,3 @@ func ParseNotice(key string) (group uint64, err error) {
 
 // NoticesRange holds the row Notices and every Notice row.
 func NoticesRange() (from, end string) { return prefixRange("notice/") }
-
-// StreamLeasesRange holds every StreamLease row.
-func StreamLeasesRange() (from, end string) { return prefixRange("lease/stream/") }

@@ -159,9 +159,6 @@ func parseName(prefix, key string) (string, error) {
 	return name, c.finish(prefix, key)
 }
 
-// LeasesRange holds every lease of a stream, of a chain and of a settlement.
-func LeasesRange() (from, end string) { return prefixRange("lease/") }
-
 func perChainKey(prefix, star string, epoch uint64) string {
 	return prefix + escape(star) + "/" + hex(epoch)
 }

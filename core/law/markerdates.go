@@ -83,9 +83,8 @@ func (j *Judge) datesOf(sent core.Ms, due, before *keys.Due) (dates dateRange, k
 			dates = exactly(0)
 		case due.Final == before.Final:
 			dates = exactly(d.GateRetry)
-			if d.SpreadSlots > 0 { // It may wait for a round of rewrites, but not beyond the age cap.
-				dates.latest = sent + max(d.GateRetry, min(plan.BetweenRounds(d), max(d.AgeCap[core.Standard], d.AgeCap[core.Express])))
-			}
+			// It may wait for a round of rewrites, but not beyond the age cap.
+			dates.latest = sent + max(d.GateRetry, min(plan.BetweenRounds(d), max(d.AgeCap[core.Standard], d.AgeCap[core.Express])))
 		default:
 			dates = exactly(d.Quiesce)
 		}

@@ -24,7 +24,7 @@ func TestSizes(t *testing.T) {
 		dials      func(d *core.Dials)
 		do         func(m *model)
 	}{
-		{"a batch", "it has 33 slots", func(d *core.Dials) { d.AbsorbRate = 0 }, func(m *model) {
+		{"a batch", "it has 33 slots", func(d *core.Dials) { d.BacklogSlots = 2 }, func(m *model) {
 			m.put(keys.DueDenorm(keys.ShardOfChain("s1", 3, 4), "s1", 3, 2), format.BatchMarker{Slots: long(33)}.Encode())
 		}},
 		{"a long batch", "it has 33 slots", func(d *core.Dials) { d.SettleBatch, d.BacklogSlots = 2, 32 }, func(m *model) {

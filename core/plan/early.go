@@ -123,10 +123,7 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 	}
 	// A marker does not say how many streams its batch has. If they are more than a star's rate
 	// allows, the metastore's growth shows it: see Correct.
-	rows := spans
-	if d.AbsorbRate > 0 {
-		rows = min(spans, int64(d.AbsorbRate)*int64(d.AbsorbAtMost)/1000)
-	}
+	rows := min(spans, int64(d.AbsorbRate)*int64(d.AbsorbAtMost)/1000)
 	l.Spans += rows + (spans-rows)/spansPerRowCost
 	l.MostSpans += spans
 	l.Rows += rows
@@ -233,13 +230,13 @@ func SpreadReady(d *core.Dials, b *format.BatchMarker) core.Ms {
 
 // LeastToCross is how many bytes a stream needs in a batch of many streams to be taken for one that has crossed the
 // size trigger: 8 KiB. A stream with less in each batch is spread long before it has enough for an object.
-func LeastToCross(d *core.Dials) int64 { return d.SizeTrigger / int64(2*max(d.SpreadSlots, 1)) }
+func LeastToCross(d *core.Dials) int64 { return d.SizeTrigger / int64(2*d.SpreadSlots) }
 
 // MayRipenForReader reports whether a batch of so many chunks is small enough to be ripened because a client
 // reads one of its streams. That rewrites all its streams. The limit is 7,500, or 15 seconds of Dials.AbsorbRate.
 func MayRipenForReader(d *core.Dials, chunks int64) bool {
 	const seconds = 15
-	return chunks <= seconds*int64(cmp.Or(d.AbsorbRate, core.SpecDials().AbsorbRate))
+	return chunks <= seconds*int64(d.AbsorbRate)
 }
 
 // isSpread reports whether span rows name so many slots that they are slow to read, and lie
@@ -253,5 +250,5 @@ func isSpread(d *core.Dials, rows []RefRow, reach uint64) bool {
 			}
 		}
 	}
-	return d.SpreadSlots > 0 && slots >= d.SpreadSlots && (reach == 0 || last-rows[0].Spans[0].Slot < max(reach, leastReach))
+	return slots >= d.SpreadSlots && (reach == 0 || last-rows[0].Spans[0].Slot < max(reach, leastReach))
 }

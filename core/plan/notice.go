@@ -6,27 +6,13 @@ import (
 )
 
 // Notice is what a transaction adds that changes the descriptor of stream id. Whoever has cached
-// the descriptor sees by these rows that it must be read again. It needs format 2.
+// the descriptor sees by these rows that it must be read again.
 func Notice(id uint64) []core.Write {
 	return []core.Write{core.Put(keys.Notices, ""), core.Put(keys.Notice(id), "")}
 }
 
-// NoticeIfEnabled is Notice for a transaction that may also run in format 1. The version is that of
-// keys.Notices as it was read, or zero if the dials turn notices off.
-func NoticeIfEnabled(notices core.Version, id uint64) []core.Write {
-	switch {
-	case notices.Key == "":
-		return nil
-	case notices.Rev == 0:
-		return []core.Write{core.If(notices)}
-	}
-	return Notice(id)
-}
-
-// EnableNotices is the transaction that ends the use of stream leases. It needs format 2.
-func EnableNotices() core.Op {
-	return core.Txn(core.IfMissing(keys.Notices), core.Put(keys.Notices, ""), core.DelRange(keys.StreamLeasesRange()))
-}
+// EnableNotices is what a star adds to its registration. Without the row, no descriptor counts as unchanged.
+func EnableNotices() core.Write { return core.Put(keys.Notices, "") }
 
 // Notices is the notice rows at one revision.
 type Notices struct {

@@ -77,7 +77,7 @@ func (o *Output) FooterOfSpans(source int) format.Footer {
 // checks it against the checksum in its span.
 func (o *Output) TrustSpans(d *core.Dials) bool {
 	large := func(c PlannedChunk) bool { return c.Chunk.Len >= SmallChunk(d) }
-	if d.ManySlots == 0 || (len(o.Sources) < d.ManySlots && !o.hasCrowdedSlots()) || len(o.Chunks) == 0 || slices.ContainsFunc(o.Chunks, large) {
+	if (len(o.Sources) < d.ManySlots && !o.hasCrowdedSlots()) || len(o.Chunks) == 0 || slices.ContainsFunc(o.Chunks, large) {
 		return false
 	}
 	var chunks []format.Chunk

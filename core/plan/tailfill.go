@@ -77,8 +77,6 @@ func (c *Candidates) countMerged(d *core.Dials, tail []format.Entry, rows []RefR
 		}
 		copied += size
 		switch {
-		case d.TailFillFloor == 0:
-			merged = n
 		case c.leavesToExpire(d, e, rows, added):
 			return merged
 		case copied <= d.TailFillFloor, afterLargest >= c.leastGrowth(d, largest) && copied+added < triggersPerObject*d.SizeTrigger:

@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"cmp"
-
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -12,18 +10,16 @@ import (
 // watermark. The trims of one Dials.TrimBucket share a marker. Its Policy field holds bits of the
 // watermark, because a verifier of format 1 reports two retention markers of the same policy.
 func ArmTrim(d *core.Dials, stream, watermark uint64, now core.Ms) core.Write {
-	bucket, of := trimBucket(d), keys.TrimOf(stream)
+	bucket, of := d.TrimBucket, keys.TrimOf(stream)
 	key := keys.DueRetention(keys.ShardOfStream(of, d.Shards), (now/bucket+1)*bucket, of)
 	return core.Put(key, format.RetentionMarker{Policy: uint32(watermark)}.Encode())
 }
-
-func trimBucket(d *core.Dials) core.Ms { return cmp.Or(d.TrimBucket, d.GateRetry, 1) }
 
 // NextTrimPass is the time to give ArmTrim for a marker that waits for the rewrite of a span row. The
 // row of an idle stream may stay until the age cap, so the period doubles as the row ages. The
 // markers of a stream's trims still share a key.
 func NextTrimPass(d *core.Dials, rowAge, now core.Ms) core.Ms {
-	period := trimBucket(d)
+	period := d.TrimBucket
 	for 2*period <= min(rowAge, d.RetentionWait(d.AgeCap[core.Standard])/4) {
 		period *= 2
 	}

@@ -51,7 +51,7 @@ func (m *CloseChain) Step(t core.Turn, e *core.Env, c *Chain) core.Verdict {
 				m.step = closeJudgeSlot
 			}
 		case closeReadAhead:
-			if e.Dials.SlotsAhead > 0 && !m.ahead.adopt(t, e, c, &m.End) {
+			if !m.ahead.adopt(t, e, c, &m.End) {
 				return core.Working
 			}
 			m.ahead, m.step = slotsAhead{}, closeFenceAhead

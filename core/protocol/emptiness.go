@@ -10,10 +10,9 @@ import (
 // Emptiness reads the rows on which delete-on-empty is decided. They show only what is absorbed:
 // before it deletes, the caller must know that the writer's chain holds nothing more of the stream.
 type Emptiness struct {
-	step    emptinessStep
-	call    core.Call
-	name    Row[format.Name]
-	notices core.Version
+	step emptinessStep
+	call core.Call
+	name Row[format.Name]
 
 	Stream Row[format.Stream]
 	Writer Row[format.Writer] // Rev 0: no star has ever led the stream
@@ -28,7 +27,6 @@ const (
 	emptinessReadWriter
 	emptinessReadWatermark
 	emptinessReadName
-	emptinessReadNotices
 )
 
 // Step reads the rows of stream id, until one shows that the stream stays.
@@ -58,10 +56,7 @@ func (m *Emptiness) Step(t core.Turn, id uint64) core.Verdict {
 			if m.Why = name.Why; v != core.Done {
 				return v
 			}
-			m.name, m.step = name, emptinessReadNotices
-		case emptinessReadNotices:
-			notices, v := Lookup(&m.call, t, keys.Notices, func(val string) (string, error) { return val, nil })
-			m.notices, m.Empty = notices.Version, v == core.Done
+			m.name, m.Empty = name, true
 			return v
 		}
 	}
@@ -79,5 +74,5 @@ func (m *Emptiness) Delete(d *core.Dials, id uint64, now core.Ms) []core.Write {
 	// The duty has left this marker beside the hint, in case the leader does not act.
 	fallback := plan.EmptyMarker(d, id, plan.NextTick(&m.Stream.Val, plan.BetweenEmptyChecks(d), now))
 	writes = append(writes, core.Del(fallback.Version.Key))
-	return append(writes, plan.NoticeIfEnabled(m.notices, id)...)
+	return append(writes, plan.Notice(id)...)
 }

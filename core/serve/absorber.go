@@ -130,7 +130,7 @@ func (a *absorber) advance(t core.Turn, e *core.Env, c *protocol.Chain, hurry, h
 		if a.long {
 			a.filled = a.fill(e)
 		}
-		if d.AbsorbRate > 0 && (a.paidAt < t.Now || a.paidAt > t.Now+d.AbsorbAtMost) {
+		if a.paidAt < t.Now || a.paidAt > t.Now+d.AbsorbAtMost {
 			a.paidAt = t.Now
 		}
 	}
@@ -146,7 +146,7 @@ func (a *absorber) advance(t core.Turn, e *core.Env, c *protocol.Chain, hurry, h
 	for len(a.backlog) > 0 && a.backlog[0].Slot < a.absorb.Checkpoint {
 		a.backlog, a.weight = a.backlog[1:], a.weight-plan.SlotWeight(d, a.backlog[0].Footer)
 	}
-	if v == core.Done && d.AbsorbRate > 0 {
+	if v == core.Done {
 		a.charge(t.Now, e)
 	}
 	a.batch, a.absorb = 0, protocol.Absorb{}

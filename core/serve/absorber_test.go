@@ -13,7 +13,7 @@ import (
 
 // busyStar appends to each of 40 streams ten times a second, for 20 seconds.
 func busyStar(t *testing.T, absorbRate int) (w *world, c *client, p *proc, star *Star, ids []uint64) {
-	w, c, p, star, ids = leaseless(t, 40)
+	w, c, p, star, ids = leading(t, 40)
 	p.Env.Dials.AbsorbEvery, p.Env.Dials.AbsorbRate, p.Env.Dials.StreamsPerTxn = 1000, absorbRate, 8
 	for range 200 {
 		c.await(p, c.append(p, ids...))
@@ -57,7 +57,7 @@ func TestAStarWithinItsRateAbsorbsEverySecond(t *testing.T) {
 
 // rareAbsorbs gives a star the dials of nova serve.
 func rareAbsorbs(t *testing.T) (w *world, c *client, p *proc, star *Star, ids []uint64) {
-	w, c, p, star, ids = leaseless(t, 4)
+	w, c, p, star, ids = leading(t, 4)
 	w.RunFor(2000)
 	p.Env.Dials.AbsorbEvery, p.Env.Dials.SettleBatch = 5000, 256
 	return w, c, p, star, ids
@@ -131,7 +131,7 @@ func TestALongBatchIsTakenOver(t *testing.T) {
 // A star whose absorbs wait for their rate holds a bounded backlog.
 func TestTheBacklogIsBounded(t *testing.T) {
 	tier.Long(t)
-	w, c, p, star, ids := leaseless(t, 40)
+	w, c, p, star, ids := leading(t, 40)
 	d := &p.Env.Dials
 	d.AbsorbRate, d.SettleBatch, d.BacklogSlots = 1, 2, 16
 	d.AbsorbEvery = 1000
@@ -148,7 +148,7 @@ func TestTheBacklogIsBounded(t *testing.T) {
 // Here everything is faster than the absorb, whose transactions measure the wait.
 func TestNoAppendWaitsForAWholeLongBatch(t *testing.T) {
 	const streams, each = 160, 4
-	w, c, p, star, ids := leaseless(t, streams)
+	w, c, p, star, ids := leading(t, streams)
 	d := &p.Env.Dials
 	d.AbsorbRate, d.SettleBatch, d.StreamsPerTxn = 1, 2, 1
 	d.BacklogSlots, d.AbsorbEvery = 2*streams/each, 1000

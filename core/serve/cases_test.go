@@ -511,7 +511,7 @@ func TestSettleOverLostSlots(t *testing.T) {
 		t.Run(x.name, func(t *testing.T) {
 			w := newWorld(t, 1, "a", "b")
 			w.Dials.AbsorbEvery = 1 << 40
-			w.Dials.SlotsAhead = 0 // as for a settler that finds the cut published: it has kept no footer
+			w.Dials.SlotsAhead = 1 // as for a settler that finds the cut published: it has kept no footer
 			c := newClient(w)
 			p := w.star("p1", "s1")
 			id := w.create("x")

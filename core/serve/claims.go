@@ -8,11 +8,12 @@ import (
 )
 
 const (
-	maxBatches = 16     // of claims, abreast
-	maxClaims  = 16_384 // opens that wait
+	maxBatches  = 16     // of claims, abreast
+	maxClaims   = 16_384 // opens that wait
+	maxSettlers = 4      // chains that are settled abreast
 )
 
-// claims schedules the claims of a star that holds no leases: batches, and the settlements that
+// claims schedules the claims of a star: batches, and the settlements that
 // some claims need first.
 type claims struct {
 	waiting  core.Results[claim]
@@ -70,10 +71,7 @@ func claimOf(r *Request) claim {
 // runClaims steps the batches and the settlers, and reports progress. During a roll no batch begins.
 func (s *Star) runClaims(root core.Turn, e *core.Env) (moved bool) {
 	q, t := &s.claims, root.Branch(branchClaims)
-	for i := range s.opens.waiting { // They came while the star still took leases.
-		q.add(claimOf(&s.opens.waiting[i]))
-	}
-	s.opens.waiting = nil
+	s.evictIdle(t.Now, e)
 	if branch, ok := t.Addressed(); ok {
 		k := slices.IndexFunc(q.batches.All(), func(l core.Lane[claimBatch]) bool { return l.Index == int(branch) })
 		moved = s.stepBatch(t, e, k)
@@ -144,7 +142,11 @@ func (s *Star) stepBatch(t core.Turn, e *core.Env, k int) bool {
 // endClaim acts on the outcome of a claim.
 func (s *Star) endClaim(c *claim, now core.Ms) {
 	if c.outcome == claimWritten {
-		stream := (&Open{Last: c.writer.Val}).opened(c.stream)
+		w := &c.writer.Val
+		stream := openStream{
+			id: c.stream, tail: Tail{Next: w.End, Timestamp: w.Timestamp},
+			next: w.End, newest: w.Newest, timestamp: w.Timestamp, token: w.Token,
+		}
 		if before := s.streams.find(c.stream); before != nil {
 			stream.resume(before)
 		}
@@ -187,6 +189,14 @@ func (s *Star) refuseClaim(c *claim, reason Reason) {
 	s.outbox.refuse(Request{ID: c.request}, reason)
 }
 
+// refuseOpens answers every claim that waits.
+func (s *Star) refuseOpens(reason Reason) {
+	for _, c := range s.claims.waiting.All() {
+		s.refuseClaim(&c, reason)
+	}
+	s.claims = claims{}
+}
+
 // awaitSettlement hands a claim to the settler of the chain that its writer record names.
 func (s *Star) awaitSettlement(c *claim) {
 	settlers, w := &s.claims.settlers, &c.writer.Val
@@ -195,7 +205,7 @@ func (s *Star) awaitSettlement(c *claim) {
 		k++
 	}
 	switch k {
-	case maxOpenings:
+	case maxSettlers:
 		s.refuseClaim(c, Busy)
 		return
 	case settlers.Len():
@@ -208,7 +218,7 @@ func (s *Star) awaitSettlement(c *claim) {
 func (s *Star) stepSettler(root core.Turn, e *core.Env, k int) bool {
 	lane := s.claims.settlers.At(k)
 	m := &lane.Machine
-	v := m.settlement.Step(root.Branch(branchOpens+core.Branch(lane.Index)), e, m.star, m.epoch, false)
+	v := m.settlement.Step(root.Branch(branchSettlers+core.Branch(lane.Index)), e, m.star, m.epoch, false)
 	if v == core.Working {
 		return false
 	}

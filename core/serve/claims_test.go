@@ -34,8 +34,8 @@ func (c *client) request(p *proc, r Request) Answer {
 	return c.await(p, r.ID)
 }
 
-// leaseless starts a star that has opened n streams without leases, and absorbs only full batches.
-func leaseless(t *testing.T, n int) (w *world, c *client, p *proc, star *Star, ids []uint64) {
+// leading starts a star that has opened n streams, and absorbs only full batches.
+func leading(t *testing.T, n int) (w *world, c *client, p *proc, star *Star, ids []uint64) {
 	w, star = newWorld(t, 1), &Star{Name: "s1"}
 	w.Dials.AbsorbEvery = 1 << 40
 	for i := range n {
@@ -50,7 +50,7 @@ func leaseless(t *testing.T, n int) (w *world, c *client, p *proc, star *Star, i
 }
 
 func TestOnlyChangedDescriptorsAreRead(t *testing.T) {
-	w, c, p, _, ids := leaseless(t, 10)
+	w, c, p, _, ids := leading(t, 10)
 	reads := w.count(core.KGet, "stream/")
 	c.await(p, c.append(p, ids...))
 	if a := c.request(p, Request{Verb: VerbTail, Stream: ids[0]}); a.Outcome != Tailed || *reads != 0 || len(w.Keys("lease/")) > 0 {
@@ -68,7 +68,7 @@ func TestOnlyChangedDescriptorsAreRead(t *testing.T) {
 }
 
 func TestARollClaimsOnlyWhatIsUsed(t *testing.T) {
-	w, c, p, _, ids := leaseless(t, 100)
+	w, c, p, _, ids := leading(t, 100)
 	claims := w.count(core.KTxn, "stream/")
 	p.Queue = append(p.Queue, Request{Verb: VerbRenew}.Encode())
 	c.await(p, c.append(p, ids[:80]...))
@@ -77,8 +77,8 @@ func TestARollClaimsOnlyWhatIsUsed(t *testing.T) {
 	}
 }
 
-func TestASessionGoesOnOverARollWithoutLeases(t *testing.T) {
-	w, c, p, _, ids := leaseless(t, 1)
+func TestASessionGoesOnOverARoll(t *testing.T) {
+	w, c, p, _, ids := leading(t, 1)
 	c.await(p, c.appendOn(p, Terms{Session: 7}, ids...))
 	p.Queue = append(p.Queue, Request{Verb: VerbRenew}.Encode())
 	w.Until("the star has rolled", func() bool { return w.noted(core.NoteMinted) == 2 })
@@ -88,7 +88,7 @@ func TestASessionGoesOnOverARollWithoutLeases(t *testing.T) {
 }
 
 func TestIdleStreamsLeaveMemoryOnceAbsorbed(t *testing.T) {
-	w, c, p, star, ids := leaseless(t, 3)
+	w, c, p, star, ids := leading(t, 3)
 	p.Env.Dials.KeptStreams = 0
 	for range w.Dials.SettleBatch {
 		c.await(p, c.append(p, ids[0]))
@@ -108,7 +108,7 @@ func TestIdleStreamsLeaveMemoryOnceAbsorbed(t *testing.T) {
 }
 
 func TestOnlyTheLongestIdleStreamsLeaveAFullMemory(t *testing.T) {
-	w, c, p, star, ids := leaseless(t, 4)
+	w, c, p, star, ids := leading(t, 4)
 	p.Env.Dials.KeptStreams = 3
 	for _, i := range []int{2, 0, 3, 1} {
 		w.Now++
@@ -126,8 +126,8 @@ func TestOnlyTheLongestIdleStreamsLeaveAFullMemory(t *testing.T) {
 }
 
 func TestWithoutStreamIdleNoStreamLeavesMemory(t *testing.T) {
-	w, c, p, star, ids := leaseless(t, 3)
-	p.Env.Dials.StreamIdle, p.Env.Dials.KeptStreams = 0, 0
+	w, c, p, star, ids := leading(t, 3)
+	p.Env.Dials.StreamIdle, p.Env.Dials.KeptStreams = 100*w.Dials.StreamIdle, 0
 	for range w.Dials.SettleBatch {
 		c.await(p, c.append(p, ids...))
 	}
@@ -142,7 +142,7 @@ func TestWithoutStreamIdleNoStreamLeavesMemory(t *testing.T) {
 // Spec ST5.
 func TestATakeOverReadsEachSlotOnce(t *testing.T) {
 	const slots = 20
-	w, c, p, _, ids := leaseless(t, 100)
+	w, c, p, _, ids := leading(t, 100)
 	for i := range slots {
 		c.await(p, c.append(p, ids[5*i:5*i+5]...))
 	}

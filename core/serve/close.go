@@ -9,20 +9,7 @@ import (
 // close ends the star. Everything is absorbed.
 func (s *Star) close(t core.Turn, e *core.Env) starStep {
 	switch core.AtStep(&t, s.step) {
-	case starReturnLeases: // 1. Hand the streams back, so that others can open them at once.
-		if s.leases.Idle() && !s.right.leaseless {
-			s.leased = s.streams.all()
-		}
-		streams := s.leased
-		if !s.leases.Run(t, len(streams), e.Dials.DrainWidth, func(i int, m *leaseReturn, t core.Turn) bool {
-			return m.advance(t, streams[i].lease)
-		}) {
-			return starReturnLeases
-		}
-		s.leases, s.leased = core.Group[leaseReturn]{}, nil
-		s.streams.replace(nil)
-		return starDeregister
-	case starDeregister: // 2. Announce the chain and go, in one transaction: a settlement that still finds the star alive would be put off.
+	case starDeregister: // 1. Announce the chain and go, in one transaction: a settlement that still finds the star alive would be put off.
 		reply, answered := s.call.AwaitFunc(t, func() core.Op {
 			c := &s.chain
 			shard := keys.ShardOfChain(c.Star, c.Epoch, e.Dials.Shards)
@@ -51,32 +38,11 @@ func (s *Star) close(t core.Turn, e *core.Env) starStep {
 		case reply.Row(s.registration.Key).Version == s.registration: // The metastore may be out of space.
 			return s.restThen(starDeregister)
 		}
-	case starAnswerClose: // 3. Answer.
+	case starAnswerClose: // 2. Answer.
 		s.refuseOpens(Closing)
 		s.refuseTails(Closing)
 		s.outbox.add(Answer{Outcome: Closed, ID: s.closeID})
 		return starDone
 	}
 	return starAnswerClose
-}
-
-// leaseReturn hands one stream back.
-type leaseReturn struct {
-	call  core.Call
-	tries uint8
-}
-
-// advance gives a lease back, and reports whether it is over: what could not be handed back
-// goes with the session.
-func (m *leaseReturn) advance(t core.Turn, lease core.Version) bool {
-	for m.tries < verbTries {
-		reply, answered := m.call.Await(t, core.Txn(core.If(lease), core.Del(lease.Key)))
-		if !answered {
-			return false
-		}
-		if m.tries++; reply.Outcome != core.Unknown {
-			break
-		}
-	}
-	return true
 }

@@ -14,11 +14,10 @@ import (
 // The reason Deleted also stands for an attempt of this verb whose answer was lost.
 type Delete struct {
 	verb
-	step    deleteStep
-	stream  row[format.Stream]
-	name    row[format.Name] // whose the stream's address is
-	notices core.Version
-	basin   core.Version // set by ClearBasin: the marked row on which the deletion rests
+	step   deleteStep
+	stream row[format.Stream]
+	name   row[format.Name] // whose the stream's address is
+	basin  core.Version     // set by ClearBasin: the marked row on which the deletion rests
 }
 
 type deleteStep uint8
@@ -26,7 +25,6 @@ type deleteStep uint8
 const (
 	deleteReadStream deleteStep = iota
 	deleteReadName
-	deleteReadNotices
 	deleteWriteTombstone
 	deleteDone
 )
@@ -46,20 +44,14 @@ func (d *Delete) Step(t core.Turn, e *core.Env, id uint64) core.Verdict {
 			if reason != None {
 				return d.end(reason, v)
 			}
-			d.name, d.step = name, deleteReadNotices
-		case deleteReadNotices:
-			notices, v := readNotices(&d.call, t)
-			if v != core.Done {
-				return v
-			}
-			d.notices, d.step = notices, deleteWriteTombstone
+			d.name, d.step = name, deleteWriteTombstone
 		case deleteWriteTombstone:
 			retry, v := d.commit(t, func() core.Op {
 				writes := protocol.Tombstone(&e.Dials, id, d.stream, d.name, t.Now)
 				if d.basin.Key != "" {
 					writes = append(writes, core.If(d.basin))
 				}
-				writes = append(writes, plan.NoticeIfEnabled(d.notices, id)...)
+				writes = append(writes, plan.Notice(id)...)
 				return core.Txn(writes...)
 			})
 			if !retry {

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/internal/testkit/machinetest"
 	"nova/internal/testkit/tier"
 )
@@ -13,16 +12,10 @@ import (
 // elsewhere. Nothing that was acknowledged is lost or stands twice.
 func TestCutAtEveryEffect(t *testing.T) {
 	tier.Long(t)
-	t.Run("claims", func(t *testing.T) { cutAtEveryEffect(t, format.Newest()) })
-	t.Run("leases", func(t *testing.T) { cutAtEveryEffect(t, format.Format1) })
-}
-
-func cutAtEveryEffect(t *testing.T, version format.Version) {
 	for _, how := range []machinetest.Fault{machinetest.CrashBefore, machinetest.CrashAfter} {
 		cuts := 0
 		for k := 0; ; k++ {
 			w := newWorld(t, uint64(k), "a", "b")
-			w.InFormat(version)
 			w.Dials.SettleBatch, w.Dials.StreamsPerTxn, w.Dials.SizeTrigger = 2, 1, 200
 			c := newClient(w)
 			x, y := w.create("x"), w.create("y")

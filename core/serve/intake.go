@@ -71,12 +71,10 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 		switch {
 		case s.step == starRefuse:
 			s.outbox.refuse(r, Gone)
-		case len(s.opens.waiting) >= maxWaiting || s.claims.full():
+		case s.claims.full():
 			s.outbox.refuse(r, Busy)
-		case s.right.leaseless:
-			s.claims.add(claimOf(&r))
 		default:
-			s.opens.add(r)
+			s.claims.add(claimOf(&r))
 		}
 	case VerbTail:
 		if s.step == starRefuse {
@@ -90,7 +88,7 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 		}
 	case VerbAppend:
 		running := s.step == starRun && !s.rolling
-		mayClaim := s.right.leaseless && (running || s.rolling)
+		mayClaim := running || s.rolling
 		if (mayClaim || s.streams.leadsAny(r.Chunks)) && (!running || s.pipeline.full() || !s.absorber.room(e)) {
 			return false
 		}

@@ -27,7 +27,7 @@ func (w *world) createLed(n int) (ids []uint64) {
 }
 
 func TestCreatesAndClaimsShareOneLoggedTransaction(t *testing.T) {
-	w, c, p, _, _ := leaseless(t, 1)
+	w, c, p, _, _ := leading(t, 1)
 	logged := 0
 	w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
 		if txn, stamped := backup.Amend(op.Txn); stamped {
@@ -47,7 +47,7 @@ func TestCreatesAndClaimsShareOneLoggedTransaction(t *testing.T) {
 }
 
 func TestAStreamCreatedForAnEndedChainIsClaimedAgain(t *testing.T) {
-	w, c, p, star, _ := leaseless(t, 1)
+	w, c, p, star, _ := leading(t, 1)
 	p.Queue = append(p.Queue, Request{Verb: VerbRenew}.Encode())
 	w.Until("the star has rolled", func() bool { return star.chain.Epoch == 2 && star.step == starRun })
 	id := w.createLed(1)[0]
@@ -58,7 +58,7 @@ func TestAStreamCreatedForAnEndedChainIsClaimedAgain(t *testing.T) {
 }
 
 func TestAFirstClaimVoidsTheStarsOwnDeletion(t *testing.T) {
-	w, c, p, _, _ := leaseless(t, 1)
+	w, c, p, _, _ := leading(t, 1)
 	id := w.createLed(1)[0]
 	var deletion []core.Write
 	w.Fault = func(_ *proc, op *core.Op) machinetest.Fault {
@@ -79,7 +79,7 @@ func TestAFirstClaimVoidsTheStarsOwnDeletion(t *testing.T) {
 }
 
 func TestAStreamIsNotReleasedWhileItIsClaimed(t *testing.T) {
-	w, c, p, star, _ := leaseless(t, 1)
+	w, c, p, star, _ := leading(t, 1)
 	id := w.create("empty")
 	open := c.open(p, id)
 	w.Until("the claim has begun", func() bool { return star.claims.claiming(id) })

@@ -67,7 +67,7 @@ func (s *Star) Notices() plan.Notices { return s.right.notices.last }
 // awaitNotices spares a committed slot the reads of descriptors that have not changed. It reports
 // whether the remaining reads may go on: the notices must have been read after the commit.
 func (d *deletions) awaitNotices(r *right, table *openStreams, streams []uint64) bool {
-	if !r.leaseless || d.deleted.Len() > 0 {
+	if d.deleted.Len() > 0 {
 		return true
 	}
 	if d.round == 0 {

@@ -54,8 +54,7 @@ type SetPolicy struct {
 	verb
 	step      policyStep
 	stream    row[format.Stream] // with the new policy
-	notices   core.Version
-	retention core.Write // arms retention, or compares that there is no ref yet; no key: neither is needed
+	retention core.Write         // arms retention, or compares that there is no ref yet; no key: neither is needed
 }
 
 type policyStep uint8
@@ -63,7 +62,6 @@ type policyStep uint8
 const (
 	policyReadStream policyStep = iota
 	policyReadWriter
-	policyReadNotices
 	policyWriteStream
 	policyDone
 )
@@ -73,7 +71,7 @@ func (p *SetPolicy) Step(t core.Turn, e *core.Env, id uint64, maxAge core.Ms, ti
 	return p.Configure(t, e, id, Spec{MaxAge: maxAge, Timestamps: timestamps})
 }
 
-// Configure is Step for any of the settings. Class and DeleteOnEmpty need format 2.
+// Configure is Step for any of the settings.
 func (p *SetPolicy) Configure(t core.Turn, e *core.Env, id uint64, s Spec) core.Verdict {
 	for {
 		switch core.AtStep(&t, p.step) {
@@ -89,7 +87,7 @@ func (p *SetPolicy) Configure(t core.Turn, e *core.Env, id uint64, s Spec) core.
 			if stream.Val = s.Apply(old); reason != None || stream.Val == old {
 				return p.end(reason, v)
 			}
-			p.step = policyReadNotices // The marker of a policy that stays is armed already.
+			p.step = policyWriteStream // The marker of a policy that stays is armed already.
 			if stream.Val.MaxAge != old.MaxAge {
 				// The new number supersedes the marker of the policy before, wherever it stands:
 				// two markers would renew themselves for ever.
@@ -104,17 +102,11 @@ func (p *SetPolicy) Configure(t core.Turn, e *core.Env, id uint64, s Spec) core.
 			if reason != None {
 				return p.end(reason, v)
 			}
-			p.retention, p.step = core.If(writer.Version), policyReadNotices
+			p.retention, p.step = core.If(writer.Version), policyWriteStream
 			if writer.Val.End > 0 {
 				marker := keys.DueRetention(keys.ShardOfStream(id, e.Dials.Shards), t.Now+e.Dials.RetentionWait(s.MaxAge), id)
 				p.retention = core.Put(marker, format.RetentionMarker{Policy: p.stream.Val.Policy}.Encode())
 			}
-		case policyReadNotices:
-			notices, v := readNotices(&p.call, t)
-			if v != core.Done {
-				return v
-			}
-			p.notices, p.step = notices, policyWriteStream
 		case policyWriteStream:
 			retry, v := p.commit(t, func() core.Op {
 				writes := []core.Write{core.If(p.stream.Version), core.Put(p.stream.Key, p.stream.Val.Encode())}
@@ -122,7 +114,7 @@ func (p *SetPolicy) Configure(t core.Turn, e *core.Env, id uint64, s Spec) core.
 					writes = append(writes, p.retention)
 				}
 				writes = append(writes, plan.ArmEmpty(&e.Dials, id, &p.stream.Val, t.Now)...)
-				writes = append(writes, plan.NoticeIfEnabled(p.notices, id)...)
+				writes = append(writes, plan.Notice(id)...)
 				return core.Txn(writes...)
 			})
 			if !retry {

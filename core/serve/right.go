@@ -20,10 +20,9 @@ type right struct {
 	lost      bool    // the head is not open any more, and never will be
 
 	// Each confirmation reads the notices beside the head.
-	notices   noticeReader
-	begun     uint64 // confirmations of this epoch that were begun
-	passed    uint64 // the last of them that succeeded
-	leaseless bool   // notices were seen to exist: the star takes no leases any more
+	notices noticeReader
+	begun   uint64 // confirmations of this epoch that were begun
+	passed  uint64 // the last of them that succeeded
 }
 
 type rightStep uint8
@@ -82,7 +81,7 @@ func (r *right) confirm(t core.Turn, e *core.Env, c *protocol.Chain, tails *tail
 				r.want, r.step = true, rightRest
 				continue
 			}
-			r.passed, r.leaseless, r.step = r.begun, r.leaseless || r.notices.last.Rev != 0, rightIdle
+			r.passed, r.step = r.begun, rightIdle
 			tails.rightConfirmed()
 		case rightRest:
 			if _, answered := r.call.Await(t, core.Wait(t.Now+e.Dials.BackoffFirst)); !answered {
@@ -138,7 +137,7 @@ func (s *Star) answerTails(now core.Ms) (moved bool) {
 		switch {
 		case r.acks != nil && r.epoch == s.chain.Epoch:
 			s.refusals.add(r)
-		case r.acks == nil && s.right.leaseless && (stream == nil || !s.right.notices.last.Unchanged(r.Stream, stream.version)):
+		case r.acks == nil && (stream == nil || !s.right.notices.last.Unchanged(r.Stream, stream.version)):
 			s.claims.add(claim{verb: VerbTail, request: r.ID, stream: r.Stream})
 		case stream == nil || r.acks != nil: // Or the proof is of another epoch than the refusal: others may have appended in between.
 			s.outbox.refuse(r.Request, NotOpen)

@@ -14,8 +14,6 @@ type roll struct {
 	settlement protocol.Settlement
 	cut        uint64    // of the old epoch's slots, those below the cut stand
 	submit     []Request // appends of slots at or above the cut, in order; immutable
-	reopenings core.Group[reopening]
-	reopened   core.Results[openStream] // id 0: the stream could not be opened
 }
 
 // mustRoll reports whether the epoch has to be given up: the right is lost, a replica got
@@ -60,7 +58,7 @@ func (s *Star) giveUpEpoch(t, root core.Turn, e *core.Env) starStep {
 		state, cut, silent := r.settlement.State, r.settlement.Cut, r.settlement.Silent
 		r.settlement = protocol.Settlement{}
 		switch {
-		case v == core.Again && silent && s.right.leaseless && s.hasOtherStore(&r.old):
+		case v == core.Again && silent && s.hasOtherStore(&r.old):
 			// Only the streams of the old epoch need its cut. Each waits for it at its next open.
 			s.abandon()
 			s.beginEpoch()
@@ -73,7 +71,7 @@ func (s *Star) giveUpEpoch(t, root core.Turn, e *core.Env) starStep {
 			return starRun
 		case state < format.ChainCut: // The epoch's record is gone: nobody can say any more.
 			s.failAppends()
-			return starRollReopenStreams
+			return starRollSubmit
 		}
 		r.cut = min(cut, p.next)
 		for k := p.first; k < r.cut; k++ {
@@ -94,15 +92,9 @@ func (s *Star) giveUpEpoch(t, root core.Turn, e *core.Env) starStep {
 				r.submit = append(r.submit, refused.request)
 			}
 		}
-		return starRollReopenStreams
-	case starRollReopenStreams: // 4. Open the streams on the new epoch: without leases, each at its next request.
-		if s.right.leaseless {
-			s.streams.unclaim()
-		} else if !s.reopenStreams(t, e) {
-			return starRollReopenStreams
-		}
 		return starRollSubmit
-	case starRollSubmit: // 5. Submit the rest again, in order: the sequence numbers come out the same. What was refused may fit now, so that not everything has room at once.
+	case starRollSubmit: // 4. Submit the rest again, in order: the sequence numbers come out the same. What was refused may fit now, so that not everything has room at once.
+		s.streams.unclaim()
 		s.beginEpoch()
 		s.intake.again = slices.Concat(r.submit, s.intake.again)
 		s.roll, s.rolling = roll{}, false
@@ -187,75 +179,4 @@ func (s *Star) abandon() {
 	s.streams.replace(nil)
 	s.absorber.forget()
 	s.roll, s.rolling = roll{}, false
-}
-
-// reopening is one stream on its way to the new epoch of a roll.
-type reopening struct {
-	step reopenStep
-	call core.Call
-	open Open
-}
-
-type reopenStep uint8
-
-const (
-	reopenBegin reopenStep = iota
-	reopenStream
-	reopenRest
-)
-
-// advance opens a stream that was open on an old epoch, which is settled. It reports whether
-// the answer is definite.
-func (m *reopening) advance(t core.Turn, e *core.Env, star string, old, epoch uint64, of *openStream) bool {
-	for {
-		switch core.AtStep(&t, m.step) {
-		case reopenBegin:
-			m.open.settled, m.step = old, reopenStream
-		case reopenStream:
-			if m.open.Step(t, e, star, epoch, of.id, of.lease) == core.Working {
-				return false
-			}
-			if m.open.Reason != Undecided {
-				return true
-			}
-			*m = reopening{step: reopenRest}
-		case reopenRest:
-			if _, answered := m.call.Await(t, core.Wait(t.Now+e.Dials.BackoffFirst)); !answered {
-				return false
-			}
-			m.step = reopenBegin
-		}
-	}
-}
-
-// reopenStreams opens every stream that the star leads on the new epoch, and reports whether
-// all are done. A stream that was deleted, or that others may have led since, is dropped.
-func (s *Star) reopenStreams(t core.Turn, e *core.Env) bool {
-	if s.roll.reopenings.Idle() {
-		s.leased = s.streams.all()
-	}
-	r, streams := &s.roll, s.leased
-	if r.reopened.Len() != len(streams) {
-		r.reopened.Make(len(streams))
-	}
-	if !r.reopenings.Run(t, len(streams), e.Dials.DrainWidth, func(i int, m *reopening, t core.Turn) bool {
-		done := m.advance(t, e, s.Name, r.old.Epoch, s.chain.Epoch, &streams[i])
-		if done && m.open.Reason == None {
-			r.reopened.Set(i, m.open.opened(streams[i].id))
-		}
-		return done
-	}) {
-		return false
-	}
-	r.reopenings, s.leased = core.Group[reopening]{}, nil
-	kept := make([]openStream, 0, len(streams))
-	for i, stream := range r.reopened.All() {
-		if stream.id != 0 {
-			stream.resume(&streams[i])
-			kept = append(kept, stream)
-		}
-	}
-	r.reopened.Make(0)
-	s.streams.replace(kept)
-	return true
 }

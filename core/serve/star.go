@@ -4,6 +4,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/core/protocol"
 )
 
@@ -35,7 +36,6 @@ type Star struct {
 	chain    protocol.Chain
 	right    right
 	streams  openStreams
-	opens    opens
 	claims   claims
 	tails    tails
 	refusals refusalChecks
@@ -46,8 +46,6 @@ type Star struct {
 	rolling  bool    // the epoch is being given up: nothing new begins
 	rolledAt core.Ms // when that began, until the next epoch is minted
 	roll     roll
-	leases   core.Group[leaseReturn]
-	leased   []openStream // that a roll opens again, or a close hands back; immutable
 }
 
 type starStep uint8
@@ -62,9 +60,7 @@ const (
 	starRollMintEpoch
 	starRollSettleEpoch
 	starRollAcknowledge
-	starRollReopenStreams
 	starRollSubmit
-	starReturnLeases
 	starDeregister
 	starReadDeregistration
 	starAnswerClose
@@ -91,8 +87,8 @@ const (
 	branchAbsorb
 	branchClaims
 	branchExpiries
-	branchOpens    = 8 // and one for each opening or settler
-	branchRefusals = branchOpens + maxOpenings
+	branchSettlers = 8 // and one for each settler
+	branchRefusals = branchSettlers + maxSettlers
 	branchSlots    = 16 // and one for each place in the pipeline
 )
 
@@ -128,9 +124,9 @@ func (s *Star) phase(t, root core.Turn, e *core.Env) (next starStep, moved bool)
 		return s.mintEpoch(t, e, starRun), false
 	case starRun:
 		return s.run(root, e)
-	case starRollMintEpoch, starRollSettleEpoch, starRollAcknowledge, starRollReopenStreams, starRollSubmit:
+	case starRollMintEpoch, starRollSettleEpoch, starRollAcknowledge, starRollSubmit:
 		return s.giveUpEpoch(t, root, e), false
-	case starReturnLeases, starDeregister, starReadDeregistration, starAnswerClose:
+	case starDeregister, starReadDeregistration, starAnswerClose:
 		return s.close(t, e), false
 	case starRest:
 		if _, answered := s.call.Await(t, core.Wait(t.Now+e.Dials.BackoffFirst)); answered {
@@ -153,7 +149,7 @@ func (s *Star) register(t core.Turn, e *core.Env) starStep {
 	switch core.AtStep(&t, s.step) {
 	case starRegister:
 		reply, answered := s.call.AwaitFunc(t, func() core.Op {
-			return core.Txn(core.IfMissing(key), core.IfMissing(keys.Decommission(s.Name)), core.PutLeased(key, registration))
+			return core.Txn(core.IfMissing(key), core.IfMissing(keys.Decommission(s.Name)), core.PutLeased(key, registration), plan.EnableNotices())
 		})
 		switch {
 		case !answered:
@@ -201,7 +197,7 @@ func (s *Star) mintEpoch(t core.Turn, e *core.Env, then starStep) starStep {
 	s.mint = Mint{}
 	switch {
 	case v == core.Done:
-		s.chain, s.right = mint.Chain, right{confirmed: mint.Confirmed, want: true, notices: s.right.notices, leaseless: s.right.leaseless}
+		s.chain, s.right = mint.Chain, right{confirmed: mint.Confirmed, want: true, notices: s.right.notices}
 		s.failures.forget(e.Stores.ByClass[s.Class], s.chain.Const.Stores)
 		s.rolledAt = 0
 		if then == starRun {
@@ -227,7 +223,7 @@ func (s *Star) beginEpoch() {
 func (s *Star) run(t core.Turn, e *core.Env) (next starStep, moved bool) {
 	s.pipeline.advance(t, e, &s.chain, &s.right, &s.streams, s.rolling)
 	moved = s.acknowledge(t, e)
-	moved = s.runOpens(t, e) || moved
+	moved = s.runClaims(t, e) || moved
 	s.runExpiries(t.Branch(branchExpiries), e)
 	absorbed, doubt := s.absorber.advance(t.Branch(branchAbsorb), e, &s.chain, s.closing, s.rolling)
 	s.right.want = s.right.want || doubt
@@ -243,7 +239,8 @@ func (s *Star) run(t core.Turn, e *core.Env) (next starStep, moved bool) {
 		s.forgetAppendClaims()
 		return starRollMintEpoch, true
 	case !s.rolling && s.closing && s.finished():
-		return starReturnLeases, true
+		s.streams.replace(nil)
+		return starDeregister, true
 	}
 	return starRun, moved
 }
@@ -298,12 +295,12 @@ func (s *Star) answerFirst(t core.Turn, c *protocol.Chain, checkpoint uint64) {
 
 // idle reports whether nothing of the epoch is in flight.
 func (s *Star) idle() bool {
-	return s.pipeline.idle() && s.right.idle() && s.absorber.idle() && s.opens.idle() && s.claims.idle() && s.expiries.idle() &&
+	return s.pipeline.idle() && s.right.idle() && s.absorber.idle() && s.claims.idle() && s.expiries.idle() &&
 		s.refusals.idle()
 }
 
 // finished reports whether everything that was asked for is done and absorbed.
 func (s *Star) finished() bool {
-	return s.pipeline.first == s.pipeline.next && !s.intake.held && len(s.intake.again) == 0 && len(s.opens.waiting)+s.claims.waiting.Len() == 0 && s.tails.waiting.Len() == 0 && len(s.absorber.backlog) == 0 &&
+	return s.pipeline.first == s.pipeline.next && !s.intake.held && len(s.intake.again) == 0 && s.claims.waiting.Len() == 0 && s.tails.waiting.Len() == 0 && len(s.absorber.backlog) == 0 &&
 		len(s.refusals.waiting) == 0 && s.idle()
 }

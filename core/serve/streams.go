@@ -9,9 +9,8 @@ import (
 
 // openStream is one stream that the star leads.
 type openStream struct {
-	id    uint64
-	lease core.Version // lease/stream/{id} as it was taken
-	tail  Tail         // after the last record that is acknowledged
+	id   uint64
+	tail Tail // after the last record that is acknowledged
 
 	// After the last record that was given a sequence number: tail.Next ≤ next.
 	next      uint64
@@ -22,7 +21,6 @@ type openStream struct {
 
 	tailSession uint64 // of the chunk before tail
 
-	// For a star without leases.
 	version   int64   // of the stream's notice when the descriptor was found live; 0: none
 	slotEnd   uint64  // the slot after the last that has a chunk of the stream
 	used      core.Ms // when the stream had its last request

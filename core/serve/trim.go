@@ -14,9 +14,6 @@ type Trim struct {
 	step   trimStep
 	stream row[format.Stream]
 	row    core.Version
-	// notices is for the notice of the trim. A leader serves its last records without reading the
-	// watermark, and knows only the trims that are commands in the stream.
-	notices core.Version
 
 	// Watermark is that of the stream if Reason is None; somebody may have raised it higher already.
 	// If Reason is BeyondEnd, Watermark is the end of what is absorbed. What was acknowledged
@@ -30,7 +27,6 @@ const (
 	trimReadStream trimStep = iota
 	trimReadWriter
 	trimReadWatermark
-	trimReadNotices
 	trimRaiseWatermark
 	trimDone
 )
@@ -62,14 +58,8 @@ func (m *Trim) Step(t core.Turn, e *core.Env, id, to uint64) core.Verdict {
 			case watermark.Rev != 0 && watermark.Val >= to && !e.Dials.KeepsBackups(): // With a change log it is written again: whoever raised it may not have logged it.
 				return m.end(None, watermark.Val, v)
 			}
-			m.row, m.step = watermark.Version, trimReadNotices
+			m.row, m.step = watermark.Version, trimRaiseWatermark
 			m.Watermark = watermark.Val
-		case trimReadNotices:
-			notices, v := readNotices(&m.call, t)
-			if v != core.Done {
-				return v
-			}
-			m.notices, m.step = notices, trimRaiseWatermark
 		case trimRaiseWatermark:
 			to = max(to, m.Watermark)
 			retry, v := m.commit(t, func() core.Op {
@@ -78,7 +68,8 @@ func (m *Trim) Step(t core.Turn, e *core.Env, id, to uint64) core.Verdict {
 					writes = append(writes, core.IfMissing(keys.ChangePrefix))
 				}
 				writes = append(writes, plan.ArmEmpty(&e.Dials, id, &m.stream.Val, t.Now)...)
-				writes = append(writes, plan.NoticeIfEnabled(m.notices, id)...)
+				// A leader serves its last records without reading the watermark, and knows only the trims that are commands.
+				writes = append(writes, plan.Notice(id)...)
 				return core.Txn(writes...)
 			})
 			if !retry {

@@ -52,12 +52,6 @@ func readStream(c *core.Call, t core.Turn, id uint64) (row[format.Stream], Reaso
 	return stream, reason, v
 }
 
-// readNotices reads what plan.NoticeIfEnabled needs.
-func readNotices(c *core.Call, t core.Turn) (core.Version, core.Verdict) {
-	notices, v := protocol.Lookup(c, t, keys.Notices, numberOrZero)
-	return notices.Version, v
-}
-
 // numberOrZero decodes a number in a row whose damage stops nobody.
 func numberOrZero(val string) (uint64, error) {
 	n, err := format.DecodeNumber(val)

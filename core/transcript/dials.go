@@ -1,6 +1,7 @@
 package transcript
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/fnv"
@@ -18,7 +19,7 @@ var ErrDials = errors.New("recorded by a build that has other dials")
 // in that order: a build with others must not take one for another.
 var dialNames = hashDialNames(allDials)
 
-// A journal of an earlier release has only the first dials. The others are zero, which turns them off.
+// A journal of an earlier release has only the first dials. CompleteDials gives it the others.
 const format1Dials, format2Dials, format3Dials, release08Dials, release012Dials = 49, 59, 66, 67, 68
 
 var (
@@ -82,5 +83,18 @@ func (p *reader) dials(d *core.Dials) (known bool) {
 	}
 	eachDial(d, fields, func(v reflect.Value) { v.SetInt(in.Int()) })
 	p.Need(in.Whole())
+	CompleteDials(d)
 	return true
+}
+
+// CompleteDials gives values to the dials that a journal or a replay file of an earlier release lacks. They are those
+// with which the machines come closest to that release's.
+func CompleteDials(d *core.Dials) {
+	spec := core.SpecDials()
+	d.SpreadSlots, d.DenseStreams, d.ManySlots = cmp.Or(d.SpreadSlots, spec.SpreadSlots), cmp.Or(d.DenseStreams, spec.DenseStreams), cmp.Or(d.ManySlots, spec.ManySlots)
+	d.TailFillFloor, d.TrimBucket = cmp.Or(d.TailFillFloor, d.OutputCap), cmp.Or(d.TrimBucket, d.GateRetry)
+	d.StreamIdle, d.SlotsAhead = cmp.Or(d.StreamIdle, spec.StreamIdle), cmp.Or(d.SlotsAhead, 1)
+	if d.AbsorbRate == 0 { // No batch waits for longer than AbsorbEvery, or is longer than SettleBatch.
+		d.AbsorbRate, d.AbsorbAtMost, d.BacklogSlots, d.BacklogBytes = spec.AbsorbRate, d.AbsorbEvery, max(d.SettleBatch, 2), spec.BacklogBytes
+	}
 }

@@ -13,7 +13,6 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/wait"
 	"nova/prod/daemon/internal/auditlog"
 	"nova/prod/daemon/internal/gate"
 	"nova/prod/exec"
@@ -21,11 +20,6 @@ import (
 
 // DefaultBackupEvery stands for a Dials.BackupEvery of 0: production has no way to turn backups off.
 const DefaultBackupEvery = core.DefaultBackupEvery
-
-// errNoBackups is the error of whoever asks for a backup while older releases may run.
-var errNoBackups = errors.New("the cluster has no backups before nova upgrade has finished: run it")
-
-func keepsBackups(m format.Membership) bool { return m.Finished() >= format.Format2 }
 
 // newBackupHost makes a host for the machines of backup and restore, which do not pass the gate.
 func (c *Cluster) newBackupHost(log *slog.Logger) (*host, error) {
@@ -84,8 +78,7 @@ func (c *Cluster) takeBackup(ctx context.Context) (*backup.Backup, error) {
 	}
 }
 
-// BeginBackups takes as many backups as are retained, so that garbage can go at once. It is for an
-// upgrade, which has made sure that no older release runs.
+// BeginBackups takes as many backups as are retained, so that garbage can go at once.
 func (c *Cluster) BeginBackups(ctx context.Context) error {
 	for range backup.Retained {
 		if _, err := c.takeBackup(ctx); err != nil {
@@ -100,9 +93,6 @@ func (c *Cluster) BeginBackups(ctx context.Context) error {
 func (c *Cluster) LastBackup(ctx context.Context, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	if m, _, err := c.ReadMembership(ctx); err != nil || !keepsBackups(m) {
-		return err
-	}
 	if last, _ := c.newestManifest(ctx); last.Took > core.Ms(within.Milliseconds()) { // Without one, a backup is needed all the more.
 		return nil
 	}
@@ -164,11 +154,6 @@ func readError(v core.Verdict, key string) error {
 
 // keepBackups runs an auditor's backup.Keeper and restore.Sweep until ctx ends.
 func (c *Cluster) keepBackups(ctx context.Context, auditor *host, diary *auditlog.Diary, idleEvery time.Duration, log *slog.Logger) {
-	for m := c.identity; !keepsBackups(m); m, _, _ = c.ReadMembership(ctx) { // A failed read is repeated.
-		if wait.Sleep(ctx, time.Duration(c.Dials.BackupEvery/backup.Polls)*time.Millisecond) != nil {
-			return
-		}
-	}
 	if c.gate != nil {
 		c.gate.ExpectBackups()
 	}

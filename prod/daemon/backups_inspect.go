@@ -34,9 +34,6 @@ func describeBackup(b keys.Backup, m format.Manifest) Backup {
 
 // BackUp takes a backup now.
 func (c *Cluster) BackUp(ctx context.Context) (Backup, error) {
-	if m, _, err := c.ReadMembership(ctx); err != nil || !keepsBackups(m) {
-		return Backup{}, cmp.Or(err, errNoBackups)
-	}
 	b, err := c.takeBackup(ctx)
 	if err != nil {
 		return Backup{}, err

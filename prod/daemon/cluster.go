@@ -49,7 +49,7 @@ type Config struct {
 	Dials            core.Dials
 	Log              *slog.Logger
 	Looks            bool  // whoever opens the cluster only looks: nothing is written, not even to find out what a store can do
-	Migrating        bool  // the caller is the migration: streams in format 0 are not refused
+	Upgrading        bool  // the caller is the upgrade: an old format is not refused
 	EtcdQuota        int64 // bytes; counts only if etcd reports no quota; 0 is etcd's default of 2 GiB
 	// SharedMemory is the bytes of memory of a process that runs the metastore itself; 0: the metastore has its own.
 	SharedMemory int64
@@ -152,8 +152,8 @@ func (c *Cluster) now() core.Ms {
 // Open opens a cluster that Init has made. It compares which cluster the metastore and every
 // bucket belong to, probes every store for the abilities that Nova needs, and reads the
 // generation, or begins with the first. It refuses dials that break a contract, a bucket of
-// another cluster, a store that lacks an ability or is an incomplete copy, and an etcd that is older than the buckets. A
-// store that does not answer keeps no process from starting: it counts as down until it answers.
+// another cluster, a store that lacks an ability or is an incomplete copy, and an etcd that is older than the buckets. It
+// refuses an old format, unless the caller only looks. A store that does not answer keeps no process from starting: it counts as down until it answers.
 func Open(ctx context.Context, c Config) (*Cluster, error) {
 	cl, err := newCluster(&c)
 	if err != nil {
@@ -246,13 +246,18 @@ func (c *Cluster) open(ctx context.Context, from *Config) error {
 	if err != nil {
 		return err
 	}
-	if !from.Migrating {
+	if !from.Upgrading {
 		if err := checkNotFormat0(ctx, meta); err != nil {
 			return err
 		}
 	}
 	if c.identity, _, err = readMembership(ctx, meta); err != nil {
 		return err
+	}
+	if !from.Upgrading && !from.Looks {
+		if err := checkCurrent(c.identity); err != nil {
+			return err
+		}
 	}
 	from.Dials = from.dialsIn(c.identity)
 	c.Dials = from.Dials.InProduction()
@@ -328,10 +333,9 @@ func (c *Cluster) metastore() (exec.Session, error) {
 	return c.checkedMeta().Session(c.Dials.SessionTTL, c.Log)
 }
 
-// processName names one start of one process: no other has this name, ever. The name ends in
-// the highest format that the process knows, for nova upgrade.
+// processName names one start of one process: no other has this name, ever.
 func processName(id string) string {
-	return id + "-" + strings.ToLower(rand.Text()[:10]) + format.Newest().ProcessSuffix()
+	return id + "-" + strings.ToLower(rand.Text()[:10])
 }
 
 // host is what every process of production has: a session of its own, a driver,

@@ -14,8 +14,10 @@ import (
 )
 
 var (
-	// ErrFormat0 is wrapped by the error of whoever opens a cluster that awaits its migration.
-	ErrFormat0 = errors.New("the metastore holds streams in format 0, which must be migrated first: stop every process of the cluster, and run nova upgrade with its flags (for a data directory: nova upgrade --data DIR)")
+	// ErrOldFormat is wrapped by the error of whoever opens a cluster that awaits Upgrade.
+	ErrOldFormat = errors.New("stop every process of the cluster, and run nova upgrade with its flags (for a data directory: nova upgrade --data DIR)")
+	// ErrFormat0 is an ErrOldFormat that needs a migration.
+	ErrFormat0 = fmt.Errorf("the metastore holds streams in format 0, which must be migrated first: %w", ErrOldFormat)
 	// ErrUnknownFormat is wrapped by the error of whoever meets a format of a later release.
 	ErrUnknownFormat = errors.New("this release is too old for it: upgrade nova")
 )
@@ -32,8 +34,15 @@ func checkNotFormat0(ctx context.Context, meta exec.Metastore) error {
 	return nil
 }
 
-// ReadMembership reads the cluster's row as it is now. A transaction that depends on the format
-// compares the returned version, and so cannot miss the switch.
+// checkCurrent refuses a cluster whose upgrade has not finished.
+func checkCurrent(m format.Membership) error {
+	if m.ID == "" || m.IsCurrent() {
+		return nil
+	}
+	return fmt.Errorf("%s has %s, and this release serves only format %s: %w", m.Cluster, m.Upgrade, format.Newest(), ErrOldFormat)
+}
+
+// ReadMembership reads the cluster's row as it is now.
 func (c *Cluster) ReadMembership(ctx context.Context) (format.Membership, core.Version, error) {
 	meta, err := c.metastore()
 	if err != nil {

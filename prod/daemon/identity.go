@@ -31,7 +31,9 @@ func RepairIdentity(ctx context.Context, c Config, o IdentityOptions) (_ format.
 	if o.FromBackup {
 		m, err = backedUpMembership(ctx, &c, endpoint, o.Cluster)
 	} else {
-		m, err = storedMembership(ctx, &c)
+		if m, err = storedMembership(ctx, &c); err != nil {
+			err = fmt.Errorf("%w; --from-backup needs no metastore", err)
+		}
 	}
 	name := core.Store(o.Bucket)
 	switch {
@@ -53,13 +55,22 @@ func RepairIdentity(ctx context.Context, c Config, o IdentityOptions) (_ format.
 	return m.Cluster, err == nil, err
 }
 
-func storedMembership(ctx context.Context, c *Config) (format.Membership, error) {
-	cl, err := OpenMetastore(ctx, c.Meta, c.Dials, c.Log)
+func storedMembership(ctx context.Context, c *Config) (m format.Membership, _ error) {
+	meta, err := c.Meta.Session(c.Dials.SessionTTL, c.Log) // It takes no lease.
 	if err != nil {
-		return format.Membership{}, fmt.Errorf("%w; --from-backup needs no metastore", err)
+		return m, err
 	}
-	defer cl.Close()
-	return cl.identity, nil
+	ctx, cancel := context.WithTimeout(ctx, stepWithin)
+	defer cancel()
+	if !c.Upgrading {
+		if err := checkNotFormat0(ctx, meta); err != nil {
+			return m, err
+		}
+	}
+	if m, _, err = readMembership(ctx, meta); err == nil && m.ID == "" {
+		err = errNoCluster
+	}
+	return m, err
 }
 
 // backedUpMembership reads the cluster's row from the newest intact manifest. The endpoint is of no

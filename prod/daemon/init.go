@@ -101,7 +101,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 	if err != nil {
 		return m, err
 	}
-	if !i.Migrating {
+	if !i.Upgrading {
 		if err := checkNotFormat0(ctx, meta); err != nil {
 			return m, err
 		}
@@ -113,7 +113,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 		}
 		i.Dials = i.dialsIn(m)
 		next, err := i.nextMembership(ctx, m)
-		if errors.Is(err, ErrOnlyInBucket) && m.ID != "" && len(m.Stores) == 0 && !i.Migrating {
+		if errors.Is(err, ErrOnlyInBucket) && m.ID != "" && len(m.Stores) == 0 && !i.Upgrading {
 			return format.Membership{}, errors.Join(err, i.withdraw(ctx, meta, m, at))
 		}
 		if err != nil || m.ID != "" && len(next.Stores) == len(m.Stores) && next.Agreement == m.Agreement {
@@ -122,7 +122,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 		// Whoever else wrote the row meanwhile, and whatever became of the transaction:
 		// the next round shows.
 		writes := []core.Write{core.If(at), core.IfMissing(keys.RestoringKey), core.Put(keys.ClusterKey, next.Encode())}
-		if m.ID == "" && !i.Migrating { // A cluster of format 0 without streams has left this row, which is all that its release checks.
+		if m.ID == "" && !i.Upgrading { // A cluster of format 0 without streams has left this row, which is all that its release checks.
 			writes = append(writes, core.Put(keys.GenerationKey, format.EncodeGeneration(1, next.Format())))
 		}
 		r, err := i.commit(ctx, meta, m, next, writes)
@@ -208,9 +208,7 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 			return m, fmt.Errorf("the name %q ends like the mark of a format: choose another", i.Name)
 		}
 		m.Cluster = format.Cluster{ID: s3store.NewID(), Name: i.Name, Made: time.UnixMilli(int64(WallClock())).UTC().Format(time.RFC3339), By: operator()}
-		if m.Upgrade = (format.Upgrade{To: format.Newest()}); i.Migrating {
-			m.Upgrade = format.Upgrade{To: format.Format2, Unfinished: true}
-		}
+		m.Upgrade = format.Upgrade{To: format.Newest(), Unfinished: i.Upgrading}
 		return m, nil
 	}
 	for _, s := range fresh {
@@ -218,9 +216,12 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 			return m, err
 		}
 	}
+	if err := checkCurrent(m); err != nil && !i.Upgrading && len(m.Stores) > 0 { // Every other check has passed.
+		return m, err
+	}
 	m.Stores = slices.Clone(m.Stores)
 	for _, s := range fresh {
-		if err := s.WriteClusterIn(ctx, m.Cluster, m.Format()); err != nil {
+		if err := s.WriteCluster(ctx, m.Cluster, m.Format()); err != nil {
 			return m, err
 		}
 		if err := i.checkAlone(ctx, s, m.Cluster); err != nil {
@@ -234,7 +235,7 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 // checkSettings is stricter than the probe of a start, which stops no cluster for a mere cost. The buckets
 // of a cluster in format 0 are in use already.
 func (i *initialization) checkSettings(ctx context.Context, s *s3store.Store, c format.Cluster) error {
-	if i.Unprobed || i.Migrating {
+	if i.Unprobed || i.Upgrading {
 		return nil
 	}
 	return s.CheckNew(ctx, c)
@@ -250,20 +251,11 @@ func (c *Config) checkShards(m format.Membership) error {
 
 // checkNobodyRuns refuses a change of what the processes of a cluster agree on while one runs.
 func (i *initialization) checkNobodyRuns(ctx context.Context, m format.Membership) error {
-	for _, nodes := range []func() (from, end string){keys.StarsRange, keys.AuditorsRange} {
-		from, end := nodes()
-		r, err := i.Meta.Rows(ctx, 0, from, end, 100)
-		if err != nil {
-			return fmt.Errorf("ask the metastore whether a star or an auditor runs: %w", failedRead{err})
-		}
-		for _, row := range r.Rows {
-			_, auditor := keys.ParseAuditor(row.Key)
-			if _, star := keys.ParseStar(row.Key); star == nil || auditor == nil { // not a pause
-				return fmt.Errorf("%s runs, with %s: to change that to %s, stop its stars and auditors first", m.Cluster, describe(m.Agreement), describe(format.AgreementOf(&i.Dials)))
-			}
-		}
+	found, err := registered(ctx, i.Meta)
+	if len(found) > 0 {
+		return fmt.Errorf("%s runs, with %s: to change that to %s, stop its stars and auditors first", m.Cluster, describe(m.Agreement), describe(format.AgreementOf(&i.Dials)))
 	}
-	return nil
+	return err
 }
 
 // checkUnused refuses a bucket that holds another cluster than c, unless Beside allows it.

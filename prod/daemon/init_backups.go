@@ -59,7 +59,7 @@ func (i *initialization) backUp(ctx, within context.Context, m format.Membership
 		return err
 	}
 	defer c.Close()
-	if !keepsBackups(m) {
+	if !m.IsCurrent() { // The upgrade takes them.
 		return nil
 	}
 	list, err := c.listBackups(within)

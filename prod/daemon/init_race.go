@@ -83,7 +83,7 @@ func keepIfAdopted(ctx context.Context, stores []*s3store.Store, m format.Member
 	})
 	if adopted {
 		for _, s := range stores {
-			err = errors.Join(err, s.WriteClusterIn(ctx, m.Cluster, m.Format()))
+			err = errors.Join(err, s.WriteCluster(ctx, m.Cluster, m.Format()))
 		}
 	}
 	return err

@@ -8,9 +8,6 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/format"
-	"nova/core/keys"
-	"nova/core/plan"
 	"nova/core/serve"
 )
 
@@ -95,19 +92,9 @@ func (s *Star) Abandon(ctx context.Context) error {
 func (s *Star) forgetIdle() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if period := time.Duration(s.host.env.Dials.StreamIdle/2) * time.Millisecond; period > 0 && time.Since(s.led.rotated) >= period {
+	if period := time.Duration(s.host.env.Dials.StreamIdle/2) * time.Millisecond; time.Since(s.led.rotated) >= period {
 		s.led = ledStreams{previous: s.led.current, rotated: time.Now()}
 	}
-}
-
-// enableNotices ends the use of stream leases if the cluster has format 2. It reports whether
-// nothing is left to do.
-func (s *Star) enableNotices() bool {
-	if s.host.driver.Do(s.ctx, core.Get(keys.Notices)).Outcome == core.OK {
-		return true
-	}
-	cluster, err := format.DecodeMembership(s.host.driver.Do(s.ctx, core.Get(keys.ClusterKey)).Val)
-	return err == nil && cluster.Format() >= format.Format2 && s.host.driver.Do(s.ctx, plan.EnableNotices()).Outcome == core.OK
 }
 
 // TakeOver is TryOpen for a stream whose leader is registered, and seems dead. It settles that

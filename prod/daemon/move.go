@@ -28,7 +28,7 @@ type move struct {
 
 // soleStore returns the store of a cluster that has only one, or "". No other cluster has copies.
 func soleStore(m format.Membership) core.Store {
-	if live := slices.DeleteFunc(slices.Clone(m.Stores), m.IsRetired); len(live) == 1 && keepsBackups(m) {
+	if live := slices.DeleteFunc(slices.Clone(m.Stores), m.IsRetired); len(live) == 1 {
 		return live[0]
 	}
 	return ""

@@ -52,7 +52,7 @@ func testDirectedTestsBeginWithTheRowsOfANewCluster(t *testing.T) {
 // withoutIdentity prints a row, but only the format of the one that names the cluster.
 func withoutIdentity(key, val string) string {
 	if m, err := format.DecodeMembership(val); err == nil {
-		val = m.Finished().String()
+		val = m.Upgrade.String()
 	}
 	return key + "=" + val
 }

@@ -187,13 +187,8 @@ func (p *Past) Close() {
 	p.rows.Close()
 }
 
-// UndoWindow returns for how long a change can be undone, or 0 in a cluster without backups.
-func (c *Cluster) UndoWindow() core.Ms {
-	if !keepsBackups(*cmp.Or(c.latest.Load(), &c.identity)) {
-		return 0
-	}
-	return c.Dials.ReadGrace
-}
+// UndoWindow returns for how long a change can be undone.
+func (c *Cluster) UndoWindow() core.Ms { return c.Dials.ReadGrace }
 
 // Now reads the clock by which the process dates records and changes.
 func (c *Cluster) Now() core.Ms { return c.now() }

@@ -15,14 +15,13 @@ import (
 func (s *Star) keepRegistered(every time.Duration) {
 	look := time.NewTicker(every)
 	defer look.Stop()
-	told, switched := false, false
+	told := false
 	for {
 		select {
 		case <-s.ctx.Done():
 			return
 		case <-look.C:
 		}
-		switched = switched || s.enableNotices()
 		s.forgetIdle()
 		r := s.host.driver.Do(s.ctx, core.Get(keys.Star(s.id)))
 		if r.Outcome == core.Absent {

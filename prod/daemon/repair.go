@@ -210,7 +210,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 		err = s.Rebuild(ctx, true, &r.Loss)
 	}
 	if !o.DryRun { // The change log lacks these changes, also those of a run that has failed.
-		err = errors.Join(err, c.renewBackups(ctx))
+		err = errors.Join(err, c.BeginBackups(ctx))
 	}
 	return r, err
 }
@@ -258,21 +258,9 @@ func (b *allBuckets) checkMoved(r *admin.RepairReport) error {
 	return nil
 }
 
-// renewBackups replaces the retained backups, so that no restore undoes a change that the log lacks, or
-// needs a log object of a bucket that is gone.
-func (c *Cluster) renewBackups(ctx context.Context) error {
-	if !keepsBackups(c.identity) {
-		return nil
-	}
-	return c.BeginBackups(ctx)
-}
-
 // backUpOrder keeps a restore from undoing an operator's order, which the change log lacks. The order
 // holds even if this fails.
 func (c *Cluster) backUpOrder(ctx context.Context) {
-	if !keepsBackups(c.identity) {
-		return
-	}
 	if _, err := c.takeBackup(ctx); err != nil {
 		c.Log.Warn("a restore would undo this command until the next backup: run "+c.Spell.Command("nova backup now"), "err", err)
 	}

@@ -52,7 +52,7 @@ func (r *Restored) openUnfinished(ctx context.Context, c Config, o *RestoreOptio
 		if err := checkUnused(ctx, s, cluster); err != nil {
 			return nil, err
 		}
-		if err := s.WriteClusterIn(ctx, cluster, m.Format()); err != nil {
+		if err := s.WriteCluster(ctx, cluster, m.Format()); err != nil {
 			return nil, err
 		}
 	}

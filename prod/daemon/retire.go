@@ -40,11 +40,6 @@ var (
 	ErrOnlyCopies   = errors.New("it has the only copy of records: bring it back, or give --accept-loss, which gives them up")
 )
 
-func (c *Cluster) retireNeedsFormat() error {
-	return fmt.Errorf("retiring a bucket needs format 3: run %s, with --lost-bucket if the bucket is gone, and then this command again",
-		c.Spell.Command("nova upgrade"))
-}
-
 // RetireBucket takes a bucket out of use for good. From then on no process sends it a request, and
 // nothing waits for it. If it is the home, the first other standard bucket of c succeeds it, and no
 // star or auditor may be running. RetireBucket can be run again at any time.
@@ -75,8 +70,6 @@ func (c *Cluster) retire(ctx context.Context, o *RetireOptions, r *Retirement) e
 		r.NewHome = home
 	case home != m.Home():
 		return c.CheckHome()
-	case m.Format() < format.Format3 && !o.DryRun:
-		return c.retireNeedsFormat()
 	}
 	if r.Retired = m.IsRetired(gone); !r.Retired {
 		b, err := c.openAllBuckets(ctx)
@@ -105,11 +98,8 @@ func (c *Cluster) retire(ctx context.Context, o *RetireOptions, r *Retirement) e
 	if o.DryRun {
 		return nil
 	}
-	if err := c.renewBackups(ctx); err != nil {
+	if err := c.BeginBackups(ctx); err != nil { // No restore may need a log object of the bucket.
 		return fmt.Errorf("%w: run this command again", err)
-	}
-	if !r.Retired {
-		return fmt.Errorf("bucket %s is the home now, but %w", home, c.retireNeedsFormat())
 	}
 	return nil
 }
@@ -154,9 +144,6 @@ func (b *allBuckets) checkRetire(ctx context.Context, o *RetireOptions, r *Retir
 
 // foresee returns for a dry run what a retirement would meet on its way.
 func (b *allBuckets) foresee(ctx context.Context, r *Retirement) (refused error) {
-	if b.c.identity.Format() < format.Format3 {
-		refused = b.c.retireNeedsFormat()
-	}
 	if r.NewHome == "" {
 		return refused
 	}
@@ -242,7 +229,7 @@ func (b *allBuckets) markRetired(ctx context.Context, gone core.Store, r *Retire
 		if m.Home() != b.c.identity.Home() && m.Home() != r.NewHome || m.IsRetired(r.NewHome) {
 			return errors.New("another bucket has been retired meanwhile: run this command again")
 		}
-		if m = m.WithHome(r.NewHome); m.Format() >= format.Format3 && !m.IsRetired(gone) {
+		if m = m.WithHome(r.NewHome); !m.IsRetired(gone) {
 			m.Retired = append(m.Retired, gone)
 		}
 		if b.driver.Do(ctx, core.Txn(core.If(at), core.Put(keys.ClusterKey, m.Encode()))).Outcome == core.OK {

@@ -56,7 +56,7 @@ func testABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 	d.Shards, d.PollEvery, d.Linger[core.Standard], d.SettleBatch = 4, 100, 1, 8
 	// A spread check can put its marker back to the age cap while the survey ripens the others. One
 	// marker is no backlog, and would rightly wait for a day.
-	d.SpreadSlots = 0
+	d.SpreadSlots = 1 << 20
 	d.BacklogBytes = cache / 2 // As in production: the slots of a long batch must fit.
 	c, _ := clusterOn(t, d)
 	ctx := t.Context()

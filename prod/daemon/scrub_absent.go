@@ -17,7 +17,7 @@ import (
 // absentManifests returns the manifests of backups that have left their parts, if too few backups
 // remain. Otherwise such parts are of an attempt that has not finished.
 func (s *scrub) absentManifests(ctx context.Context, retained []keys.Backup) (absent []string) {
-	if len(retained) >= backup.Retained || !keepsBackups(s.c.identity) {
+	if len(retained) >= backup.Retained {
 		return nil
 	}
 	parts, _ := s.listOwn(ctx, keys.PartsPrefix, "")

@@ -114,7 +114,6 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	s.replicas = &replication{c: c, star: s, class: cfg.Class}
 	s.polls.Go(s.replicas.keep)
 	go s.runMachine(func() error {
-		s.enableNotices() // If this fails, the star takes leases until keepRegistered succeeds.
 		m, announced := &serve.Star{Name: cfg.ID, Class: cfg.Class, URL: cfg.URL}, uint64(0)
 		return c.runMachine(s.ctx, s.host, transcript.Begin{Role: transcript.Star, Name: m.Name, Class: m.Class, URL: m.URL}, m, func(t core.Turn) bool {
 			done := m.Step(t, &s.host.env)

@@ -31,7 +31,7 @@ func TestErrorsSpeakOfADirectory(t *testing.T) {
 		}
 	}
 	check("a missing object", true)
-	must(t, s.WriteCluster(t.Context(), cluster))
+	must(t, s.WriteCluster(t.Context(), cluster, format.Newest()))
 	must(t, os.WriteFile(filepath.Join(o.root, cluster.ID, "nova", "cluster"), []byte("damaged"), 0o600))
 	check("a damaged object", true)
 	o.failed.Store(new(errors.New("a sync has failed")))

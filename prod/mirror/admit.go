@@ -75,7 +75,7 @@ func (c *copier) prepare(ctx context.Context, m format.Membership, probe targetP
 	}
 	switch {
 	case len(found) == 0:
-		return c.to.retry(ctx, 0, func(ctx context.Context) error { return c.to.WriteClusterIn(ctx, m.Cluster, m.Format()) })
+		return c.to.retry(ctx, 0, func(ctx context.Context) error { return c.to.WriteCluster(ctx, m.Cluster, m.Format()) })
 	case found[0] != m.Cluster:
 		c.Log.Warn("the object that names the copy's cluster is missing or damaged, and is written again", "in", Shown(c.place))
 		if err := c.to.retry(ctx, 0, func(ctx context.Context) error { return c.to.RewriteCluster(ctx, m.Cluster, m.Format()) }); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/mirror"
 	"nova/internal/testkit/memstores"
 	"nova/internal/wait"
@@ -46,7 +47,7 @@ func TestTheCheckOfAStartOutlastsFaults(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer s.Endpoint().Close()
-				if err := s.WriteCluster(t.Context(), seedCluster); err != nil {
+				if err := s.WriteCluster(t.Context(), seedCluster, format.Newest()); err != nil {
 					t.Fatal(err)
 				}
 				p, began := mirror.Progress{Generation: 1, Term: 1, Nonce: "own"}, time.Now()

@@ -35,7 +35,7 @@ func TestDamageAfterTheReadOfAFooterIsNoticed(t *testing.T) {
 		return effect(), nil
 	}
 	err := withStore(source, func(s *s3store.Store) error {
-		if err := s.WriteClusterIn(t.Context(), seedCluster, format.Newest()); err != nil {
+		if err := s.WriteCluster(t.Context(), seedCluster, format.Newest()); err != nil {
 			return err
 		}
 		for at := range len(intact) + 1 {

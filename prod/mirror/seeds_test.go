@@ -79,7 +79,7 @@ func newSeed(c *steptest.Case) *seed {
 	s.server = modelServer{objects: s.source.Objects, live: map[string]bool{}, written: map[string]string{}}
 	s.server.backUp()
 	err := withStore(s.source, func(store *s3store.Store) error {
-		return store.WriteClusterIn(c.Context(), seedCluster, format.Newest())
+		return store.WriteCluster(c.Context(), seedCluster, format.Newest())
 	})
 	if err != nil {
 		c.Fatal(err)

@@ -82,10 +82,9 @@ func (o *Overview) backups(ctx context.Context) (b Backups, all outlook, err err
 	return b, all, nil
 }
 
-// judgeBackups follows noteFormat.
 func (s *Status) judgeBackups(d *core.Dials) {
 	stale := max(staleBackups*cmp.Or(d.BackupEvery, daemon.DefaultBackupEvery), 60_000)
-	if s.keepsBackups() && s.Backups.Known && s.At-s.Backups.Newest > stale {
+	if s.Backups.Known && s.At-s.Backups.Newest > stale {
 		s.Reasons = append(s.Reasons, "backups of the metastore: "+s.backupLine()+". Garbage stays until there are new ones: "+
 			s.spell.Command("nova backup now")+" takes one, or says why it cannot")
 	}
@@ -111,8 +110,6 @@ func (s *Status) judgeTasks(works []daemon.Work) {
 
 func (s *Status) backupLine() string {
 	switch {
-	case !s.keepsBackups():
-		return "none: the metastore is not protected before nova upgrade"
 	case !s.Backups.Known:
 		return "unknown without the stores"
 	case s.Backups.Newest == 0:
@@ -132,10 +129,7 @@ func (s *Status) undoLine() string {
 
 // windowLine says how far back nova stream recover can go.
 func (s *Status) windowLine() string {
-	switch {
-	case !s.keepsBackups():
-		return "not possible before nova upgrade"
-	case s.Backups.Oldest == 0:
+	if s.Backups.Oldest == 0 {
 		return fmt.Sprintf("the window is %s", Span(s.Backups.UndoWindow))
 	}
 	return fmt.Sprintf("the window is %s: nova stream recover can go back to %s", Span(s.Backups.UndoWindow), Moment(s.Backups.Oldest))
@@ -144,7 +138,7 @@ func (s *Status) windowLine() string {
 // tellFloor says so if a deletion that is due at a time rests on a row that the backups lack.
 func (o *Overview) tellFloor(ctx context.Context, e *Explanation, key string, due core.Ms) {
 	row, _, err := o.value(ctx, key)
-	if err != nil || o.Identity().Format() < format.Format2 {
+	if err != nil {
 		return
 	}
 	if b, _, err := o.backups(ctx); err != nil || !b.Known || row.Rev <= b.Floor {

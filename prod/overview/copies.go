@@ -65,7 +65,7 @@ func (s *Status) copyLine() string {
 
 // metastoreBackupLine tells the backups from a copy of the records.
 func (s *Status) metastoreBackupLine() string {
-	if !s.keepsBackups() || s.Backups.Newest == 0 {
+	if s.Backups.Newest == 0 {
 		return s.backupLine()
 	}
 	return s.backupLine() + "; they are of the metastore, and hold no records"

@@ -112,7 +112,7 @@ func memberLine(m *etcdmeta.Member) string {
 }
 
 func (s *Status) printParts(w io.Writer) {
-	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\nundo\t%s\n", s.formatLine(), s.metastoreBackupLine(), s.undoLine()) // The caller's Flush reports errors.
+	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\nundo\t%s\n", s.Format, s.metastoreBackupLine(), s.undoLine()) // The caller's Flush reports errors.
 	if s.Cuts > 0 {
 		_, _ = fmt.Fprintf(w, "cuts\t%s of a dead star ended lately: %s lists records behind the end\n",
 			count(s.Cuts, "chain", "chains"), s.spell.Command("nova lost ls --dropped"))

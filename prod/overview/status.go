@@ -63,8 +63,7 @@ type Status struct {
 
 	Violations daemon.Violations `json:"violations"`
 
-	Format       format.Version `json:"format"`
-	NeedsUpgrade []string       `json:"needs_upgrade"` // what is unavailable until nova upgrade has finished
+	Format format.Version `json:"format"`
 
 	UnservedClasses []string `json:"unserved_classes"` // their streams are served by stars of another class
 
@@ -190,7 +189,10 @@ func (o *Overview) status(ctx context.Context, members []etcdmeta.Member) Status
 	}
 	s.Reasons = append(append(s.Reasons, ofServers...), ofCopies...)
 	s.UnservedClasses = unservedClasses(s.Stars)
-	s.noteFormat(membership)
+	if s.Format = membership.Format(); !membership.IsCurrent() {
+		s.Reasons = append(s.Reasons, "the cluster has "+membership.Upgrade.String()+", which this release does not serve: stop every process, and run "+
+			s.spell.Command("nova upgrade")+", unless it is running")
+	}
 	s.judgeBackups(&ofGarbage.dials)
 	s.judgeTasks(works)
 	s.judge(&o.config)

@@ -141,12 +141,6 @@ func (s remote) openFresh(ctx context.Context, via provider.Sender, key string) 
 	return content.Body, err
 }
 
-// WriteCluster makes the bucket one of a cluster's, unless it is one already. Any
-// endpoint can do it.
-func (s *Store) WriteCluster(ctx context.Context, c format.Cluster) error {
-	return s.WriteClusterIn(ctx, c, format.Format1)
-}
-
 // MarkFormat overwrites the cluster's object with that of format v, which older releases refuse.
 func (s *Store) MarkFormat(ctx context.Context, c format.Cluster, v format.Version) error {
 	if err := s.BelongsTo(ctx, c); err != nil {
@@ -228,8 +222,9 @@ func (s remote) putIdentity(ctx context.Context, key, text string, replace bool)
 	return fmt.Errorf("write %s in %s: %w", key, s.place(), err)
 }
 
-// WriteClusterIn is WriteCluster for a cluster in format v.
-func (s *Store) WriteClusterIn(ctx context.Context, c format.Cluster, v format.Version) error {
+// WriteCluster makes the bucket one of a cluster's, unless it is one already. Any
+// endpoint can do it.
+func (s *Store) WriteCluster(ctx context.Context, c format.Cluster, v format.Version) error {
 	key := s.e.root + c.ID + "/" + clusterKey
 	for try := 1; ; try++ {
 		err := s.putCluster(ctx, c, v, false)

@@ -72,7 +72,7 @@ func newShop(t *testing.T, owners ...format.Cluster) *shop {
 	}))
 	t.Cleanup(s.Close)
 	for _, c := range owners {
-		if err := at(t, s.URL, nil, false).WriteCluster(t.Context(), c); err != nil {
+		if err := at(t, s.URL, nil, false).WriteCluster(t.Context(), c, format.Newest()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -57,7 +57,7 @@ func (a *aged) cluster(digit string, emptyPages int) *s3store.Store {
 	a.t.Cleanup(e.Close)
 	s, err := e.Store("st", s3store.Bucket{Name: agedBucket})
 	must(a.t, err)
-	must(a.t, s.WriteCluster(a.t.Context(), config.Cluster))
+	must(a.t, s.WriteCluster(a.t.Context(), config.Cluster, format.Newest()))
 	a.AddDeleted(agedBucket, config.Cluster.ID+"/chain/", 10*emptyPages)
 	return s
 }

@@ -74,7 +74,7 @@ func provider(t *testing.T, c s3store.Config, first quirk) (*s3store.Store, *lin
 	c.URL, c.Dial, c.Log = cmp.Or(c.URL, "http://store.test"), dialOnly(srv), slog.New(slog.NewTextHandler(log, nil))
 	c.Cluster = format.Cluster{ID: s3store.NewID(), Name: "test"}
 	s := connect(t, c, s3store.Bucket{Name: "quirks"})
-	must(t, s.WriteCluster(t.Context(), c.Cluster))
+	must(t, s.WriteCluster(t.Context(), c.Cluster, format.Newest()))
 	return s, log
 }
 
@@ -167,7 +167,7 @@ func TestSinglePutNeedsNoMultipartUploads(t *testing.T) {
 
 func TestAStoreWithoutConditionsIsNamedAsTheCause(t *testing.T) {
 	s := dialect(t, refusing(501, "NotImplemented", func(r *http.Request) bool { return r.Method == http.MethodPut }))
-	err := s.WriteCluster(t.Context(), mine)
+	err := s.WriteCluster(t.Context(), mine, format.Newest())
 	if !errors.Is(err, s3store.ErrAbility) || !strings.Contains(err.Error(), "If-None-Match") || strings.Contains(err.Error(), "policies") {
 		t.Error(err)
 	}

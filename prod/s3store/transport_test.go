@@ -35,7 +35,7 @@ func ownersBucket(t *testing.T) http.Handler {
 	plain := httptest.NewServer(h)
 	defer plain.Close()
 	s := storeAt(t, Config{URL: plain.URL})
-	if err := s.WriteCluster(t.Context(), owner); err != nil {
+	if err := s.WriteCluster(t.Context(), owner, format.Newest()); err != nil {
 		t.Fatal(err)
 	}
 	s.e.Close()

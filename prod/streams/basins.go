@@ -79,7 +79,7 @@ func (b *basin) info() s2.BasinInfo {
 
 // put writes a basin's row over the one that was read, and reports whether that was still there.
 func (s *Service) put(ctx context.Context, b *basin) (written bool, err error) {
-	if _, err := s.newSpec(ctx, b, s2.StreamConfig{}); err != nil && b.row.DeletedAt == 0 {
+	if _, err := b.newSpec(s2.StreamConfig{}); err != nil && b.row.DeletedAt == 0 {
 		return false, err // No stream could be created with these defaults.
 	}
 	config, err := json.Marshal(b.config)

@@ -1,15 +1,11 @@
 package streams
 
 import (
-	"cmp"
-	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"fmt"
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/keys"
 	"nova/core/serve"
 	"nova/prod/s2"
 )
@@ -34,24 +30,14 @@ func specOf(c s2.StreamConfig) (serve.Spec, error) {
 	return spec, nil
 }
 
-// checkedSpec is specOf, and refuses what the cluster's format cannot hold.
-func (s *Service) checkedSpec(ctx context.Context, c s2.StreamConfig) (serve.Spec, error) {
-	spec, err := specOf(c)
-	if err == nil && spec.DeleteOnEmpty > 0 {
-		err = s.needFormat(ctx, format.Format2, "delete_on_empty")
-	}
-	return spec, err
-}
-
-// newSpec is checkedSpec for a new stream of a basin.
-func (s *Service) newSpec(ctx context.Context, b *basin, c s2.StreamConfig) (serve.Spec, error) {
-	spec, err := s.checkedSpec(ctx, b.complete(c))
+// newSpec is specOf for a new stream of a basin.
+func (b *basin) newSpec(c s2.StreamConfig) (serve.Spec, error) {
+	spec, err := specOf(b.complete(c))
 	if err != nil || b.config.StreamCipher == nil {
 		return spec, err
 	}
 	spec.Cipher = format.AES256GCM // Check accepts no other.
-	// An older star would append plaintext.
-	return spec, cmp.Or(b.config.Check(), s.needFormat(ctx, format.Format3, "stream_cipher"))
+	return spec, b.config.Check()
 }
 
 // cipherName is a cipher as clients know it; nil for a plain stream.
@@ -60,27 +46,6 @@ func cipherName(c format.Cipher) *string {
 		return nil
 	}
 	return new(s2.AES256GCM)
-}
-
-// needFormat refuses a feature in a cluster of an older format. A switch is never undone, so the
-// answer needs no compare.
-func (s *Service) needFormat(ctx context.Context, need format.Version, feature string) error {
-	if known := s.format.Load(); known != nil && *known >= need {
-		return nil
-	}
-	rows, err := s.Session.Get(ctx, keys.ClusterKey)
-	if err != nil {
-		return err
-	}
-	cluster, err := format.DecodeMembership(rows[0].Val)
-	if err != nil {
-		return fmt.Errorf("row %s: %w", keys.ClusterKey, err)
-	}
-	s.format.Store(new(cluster.Format()))
-	if cluster.Format() < need {
-		return s2.Errorf(s2.CodeNotImplemented, "%s needs format %s, and the cluster has format %s: run nova upgrade", feature, need, cluster.Format())
-	}
-	return nil
 }
 
 // changedSettings returns the settings in which a spec differs from a descriptor.

@@ -1,11 +1,9 @@
 package streams
 
 import (
-	"strings"
 	"testing"
 	"testing/synctest"
 
-	"nova/core/format"
 	"nova/prod/front"
 	"nova/prod/s2"
 )
@@ -47,40 +45,15 @@ func testAChangeKeepsAConcurrentChangeOfAnotherField(t *testing.T) {
 	}
 }
 
-func TestFormat1RefusesWhatOlderStarsCannotServe(t *testing.T) {
-	synctest.Test(t, testFormat1RefusesWhatOlderStarsCannotServe)
+func TestAnEncryptedStreamTakesNoPlaintext(t *testing.T) {
+	synctest.Test(t, testAnEncryptedStreamTakesNoPlaintext)
 }
-
-func testFormat1RefusesWhatOlderStarsCannotServe(t *testing.T) {
-	f := newFleet(t)
-	s, _ := f.service("one")
-	f.create(s, "s", onEmpty(0))
-	f.setFormat(format.Upgrade{})
-	_, create := s.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: "new", Config: new(onEmpty(1))}, "")
-	_, _, basin := s.EnsureBasin(t.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{DefaultStreamConfig: new(onEmpty(1))}})
-	_, _, ensure := s.EnsureStream(t.Context(), front.Address{Basin: basinName, Stream: "s"}, onEmpty(1))
-	_, class := patchStream(t, s, "s", s2.StreamPatch{StorageClass: s2.To(s2.Express)})
-	for i, err := range []error{create, basin, ensure, class} {
-		if said(err) != s2.CodeNotImplemented || !strings.Contains(err.Error(), "nova upgrade") {
-			t.Errorf("request %d: %v; want a refusal that names nova upgrade", i, err)
-		}
-	}
-}
-
-func TestFormat2RefusesEncryption(t *testing.T) { synctest.Test(t, testFormat2RefusesEncryption) }
-func testFormat2RefusesEncryption(t *testing.T) {
+func testAnEncryptedStreamTakesNoPlaintext(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	encrypted := s2.EnsureBasin{Config: &s2.BasinConfig{StreamCipher: new(s2.AES256GCM)}}
-	for _, to := range []format.Version{format.Format2, format.Format3} {
-		f.setFormat(format.Upgrade{To: to})
-		_, _, err := s.EnsureBasin(t.Context(), basinName, encrypted)
-		if to == format.Format3 {
-			must(t, err)
-		} else if said(err) != s2.CodeNotImplemented || !strings.Contains(err.Error(), "nova upgrade") {
-			t.Errorf("%v; want a refusal that names nova upgrade", err)
-		}
-	}
+	_, _, err := s.EnsureBasin(t.Context(), basinName, encrypted)
+	must(t, err)
 	f.create(s, "s", s2.StreamConfig{})
 	if _, err := f.append(f.open(s, "s", front.ToAppend), text("plaintext that goes around the front")); said(err) != s2.CodeInvalid {
 		t.Errorf("an append of plaintext: %v", err)

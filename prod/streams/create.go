@@ -92,7 +92,7 @@ func (s *Service) specIn(ctx context.Context, c s2.StreamConfig, cipher, request
 		if cipher == s2.AES256GCM {
 			b.config.StreamCipher = &cipher
 		}
-		spec, err := s.newSpec(ctx, b, c)
+		spec, err := b.newSpec(c)
 		spec.Request = request
 		return spec, err
 	}

@@ -107,7 +107,7 @@ func (s *Service) openNew(ctx context.Context, q *resolve.Request) (*stream, err
 	// A name that is probably new goes to its preferred star without a lookup. If another server leads a stream
 	// of that name, that star refuses the request, and the next try reads the rows.
 	if s.places(ctx, q.Try) {
-		spec, err := s.newSpec(ctx, b, q.NewConfig)
+		spec, err := b.newSpec(q.NewConfig)
 		if err != nil || q.Repeated {
 			return nil, errReadRows
 		}
@@ -180,7 +180,7 @@ func (s *Service) ledSpec(ctx context.Context, b *basin, q *resolve.Request) (se
 	if err := b.checkFirstUse(q); err != nil {
 		return serve.Spec{}, err
 	}
-	spec, err := s.newSpec(ctx, b, q.NewConfig)
+	spec, err := b.newSpec(q.NewConfig)
 	if err == nil {
 		err = s.place(ctx, q.Try, q.At, spec.Class, "")
 	}

@@ -3,7 +3,6 @@ package streams
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"nova/core"
@@ -165,15 +164,11 @@ func (s *Service) leaderOf(ctx context.Context, k *known, stars map[string]forma
 		}
 		k.leader.Store(nil)
 	}
-	rows, err := s.Session.Get(ctx, keys.Notices, keys.Writer(k.id), keys.StreamLease(k.id))
+	rows, err := s.Session.Get(ctx, keys.Writer(k.id))
 	if err != nil {
 		return chain{}, "", err
 	}
-	if rows[0].Rev == 0 {
-		holder, _, _ := strings.Cut(rows[2].Val, "\n")
-		return chain{star: holder}, "", nil
-	}
-	writer, _ := format.DecodeWriter(rows[1].Val) // The open reports a damaged record.
+	writer, _ := format.DecodeWriter(rows[0].Val) // The open reports a damaged record.
 	c := chain{writer.Star, writer.Epoch}
 	if ok, err := serves(c); !ok {
 		return chain{}, c.star, err

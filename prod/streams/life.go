@@ -87,10 +87,7 @@ func (s *Service) configure(
 	if err != nil {
 		return "", err
 	}
-	spec, err := s.checkedSpec(ctx, changed)
-	if err == nil && spec.Class != in.Stream.Class { // An older star would not find the leader.
-		err = s.needFormat(ctx, format.Format2, "a change of storage_class")
-	}
+	spec, err := specOf(changed)
 	if spec.Change = changedSettings(in.Stream, spec); err != nil || spec.Change == 0 {
 		return front.Noop, err
 	}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/steptest"
 	"nova/prod/s2"
@@ -75,16 +74,10 @@ func (q *question) needsOpen(closedBy string) {
 	q.refuse(closedBy != "" && q.recovery != "" && q.recovery != closedBy, s2.CodeExists)
 }
 
-func (q *question) needsFormat(m *modelStream) {
-	q.refuse(m.config.DeleteOnEmpty.MinAgeSecs > 0 && q.format < format.Format2, s2.CodeNotImplemented)
-	q.refuse(m.encrypted && q.format < format.Format3, s2.CodeNotImplemented)
-}
-
 // creates expects the refusals of a new stream. If the name is taken, the server need not come to them.
 func (q *question) creates(b *modelBasin, old, next *modelStream) {
 	refused := q.refused
 	q.needsOpen(b.closedBy)
-	q.needsFormat(next)
 	q.mayRefuse(q.limited && q.token != nil && (!old.exists || q.faulty), s2.CodeRateLimited)
 	q.mayRefuse(q.percent > core.RefuseCreates && q.faulty, s2.CodeRateLimited)
 	q.refuse(q.percent > core.RefuseCreates && !old.exists, s2.CodeRateLimited)
@@ -125,9 +118,6 @@ func (s *seed) drawSetting(forNew bool) (text string, c s2.StreamConfig) {
 		text = fmt.Sprintf(`{"delete_on_empty":{"min_age_secs":%d}}`, s2.UnfinishedSecs)
 	}
 	must(s, json.Unmarshal([]byte(text), &c))
-	if forNew && c.StorageClass != nil && s.format == format.Format1 { // No star of these servers would lead it.
-		return `{}`, s2.StreamConfig{}
-	}
 	return text, c
 }
 
@@ -159,7 +149,6 @@ func (s *seed) createBasin() {
 	q.needs(s.at.Basin, "", s2.OpCreateBasin)
 	q.refuse(b.deleting, s2.CodeBasinDeletionPending)
 	if ensures || !b.exists {
-		q.needsFormat(next.newStream(s2.StreamConfig{}))
 	}
 	if !q.send() {
 		return
@@ -272,8 +261,6 @@ func (s *seed) configureStream() {
 		*next = *m
 		next.config = config
 		q.needsOpen(m.closedBy())
-		q.needsFormat(next)
-		q.refuse(*config.StorageClass != *m.config.StorageClass && s.format == format.Format1, s2.CodeNotImplemented)
 		q.refuse(m.closedBy() == "" && next.closedBy() != "", s2.CodeInvalid)
 	}
 	if !q.send() {

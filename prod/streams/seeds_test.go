@@ -82,7 +82,7 @@ func TestSeedsOfTheService(t *testing.T) {
 
 // statistics, caches and neighbours may differ from those of a new service.
 var statistics = []string{
-	"Session", "Roster", "Cache", "Service.notices", "Service.tails", "Service.format", "Service.marked", "lookups.took", "creating.basin",
+	"Session", "Roster", "Cache", "Service.notices", "Service.tails", "Service.marked", "lookups.took", "creating.basin",
 	"len(Service.known)", "known.id", "known.stream", "known.first", "known.version", "known.leader",
 	"peers.stars", "peers.open", "peers.ended", "peers.left", "basinMarks", "firstUses.growing", "firstUses.mixed",
 }
@@ -107,7 +107,6 @@ type seed struct {
 	fault    atomic.Pointer[fault]
 	failed   time.Time // when a fault last hit
 
-	format            format.Version
 	faulty, recovers  bool  // the case has faults; and recoveries
 	limited           bool  // a tenant may create one stream a minute
 	percent           int64 // of the metastore that is in use
@@ -122,7 +121,6 @@ type seed struct {
 func newSeed(c *steptest.Case) *seed {
 	s := &seed{Case: c, at: front.Address{Basin: basinName, Stream: "a"}, basins: map[string]*modelBasin{}, tokens: map[string]*modelToken{}}
 	s.scopes = map[[2]string]bool{}
-	s.format = steptest.Pick(c, "format", format.Newest(), format.Newest(), format.Format2, format.Format1)
 	s.faulty, s.recovers, s.limited = !s.rarely("no faults"), s.rarely("recoveries"), s.rarely("tenants are limited")
 	return s
 }
@@ -141,14 +139,6 @@ func (s *seed) start() (stop func()) {
 	}
 	_, err := daemon.Init(s.Context(), config, daemon.InitOptions{Name: "test"})
 	must(s, err)
-	row, err := format.DecodeMembership(s.apply(core.Get(keys.ClusterKey)).Val)
-	must(s, err)
-	row.Upgrade.To = s.format
-	if s.format == format.Format1 {
-		row.Upgrade = format.Upgrade{}
-		s.apply(core.Txn(core.Del(keys.Notices)))
-	}
-	s.apply(core.Txn(core.Put(keys.ClusterKey, row.Encode())))
 	cluster, err := daemon.Open(s.Context(), config)
 	must(s, err)
 	s.cluster = cluster

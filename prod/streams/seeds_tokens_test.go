@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/internal/testkit/steptest"
 	"nova/prod/s2"
 )
@@ -51,7 +50,6 @@ func (s *seed) issue() {
 		q.refuse(t.lacks != by.lacks || t.basins < by.basins || t.streams < by.streams, s2.CodePermissionDenied)
 		q.refuse(by.expires != nil && t.expires.After(*by.expires), s2.CodePermissionDenied)
 	}
-	q.refuse(s.format == format.Format1, s2.CodeNotImplemented)
 	q.refuse(s.tokens[id] != nil && s.tokens[id].valid, s2.CodeExists)
 	usesReserve := q.token == nil && life > 0 && life <= time.Hour
 	q.refuse(s.percent > core.SlowRewrites || s.percent > core.RefuseCreates && !usesReserve, s2.CodeRateLimited)

@@ -64,7 +64,6 @@ type Service struct {
 	known  map[front.Address]*known
 	marked chan struct{} // a basin was marked
 
-	format atomic.Pointer[format.Version] // the cluster is known to have this one at least
 }
 
 var _ front.Service = (*Service)(nil)

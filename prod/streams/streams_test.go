@@ -51,13 +51,6 @@ func newFleet(t *testing.T, changes ...func(*core.Dials)) *fleet {
 	return &fleet{t, c, stores, &http.Transport{DialContext: stores.DialContext, DisableCompression: true}}
 }
 
-// setFormat rewrites the cluster's row, which nova upgrade alone would do, and only upwards.
-func (f *fleet) setFormat(u format.Upgrade) {
-	cluster := f.cluster.Identity()
-	cluster.Upgrade = u
-	f.stores.Do(core.Txn(core.Put(keys.ClusterKey, cluster.Encode())))
-}
-
 // service starts a star of class standard, and what serves its clients.
 func (f *fleet) service(name string) (*Service, *daemon.Star) {
 	f.t.Helper()

@@ -74,7 +74,7 @@ func (s *Service) TokenRights(ctx context.Context, token string) (front.Rights, 
 	return s.tokens.Rights(ctx, token)
 }
 
-// IssueToken is IssueToken for a token that shares the limits of its issuer, unless that is nil.
+// IssueToken stores a token that shares the limits of its issuer, unless that is nil.
 func (s *Service) IssueToken(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (string, error) {
 	info.Scope.Ops = s2.Scope{Ops: info.Scope.Ops}.Allowed() // Repetitions would let the row grow.
 	scope, err := json.Marshal(storedScope{info.Scope, issuer})
@@ -93,22 +93,18 @@ func (s *Service) IssueToken(ctx context.Context, info s2.TokenInfo, issuer *ten
 }
 
 func (s *Service) planIssue(ctx context.Context, id string, token format.Token, issuer *tenant.ID) ([]core.Write, error) {
-	rows, err := s.Session.Get(ctx, keys.Token(id), keys.ClusterKey)
+	rows, err := s.Session.Get(ctx, keys.Token(id))
 	if err != nil {
 		return nil, err
 	}
 	old, _ := format.DecodeToken(rows[0].Val) // A damaged row keeps its id until it is revoked.
-	switch cluster, err := format.DecodeMembership(rows[1].Val); {
-	case err != nil:
-		return nil, err
-	case cluster.Format() < format.Format2:
-		return nil, s2.Errorf(s2.CodeNotImplemented, "access tokens need format 2: run nova upgrade")
+	switch {
 	case old == token: // An earlier attempt was applied.
 		return nil, nil
 	case rows[0].Rev != 0 && !old.Expired(daemon.WallClock()):
 		return nil, s2.Errorf(s2.CodeExists, "a token with the id %q exists: revoke it, or choose another id", id)
 	}
-	return []core.Write{core.If(rows[0].Version), core.If(rows[1].Version), core.Put(keys.Token(id), token.Encode())}, s.admitToken(token, issuer)
+	return []core.Write{core.If(rows[0].Version), core.Put(keys.Token(id), token.Encode())}, s.admitToken(token, issuer)
 }
 
 // shortLived is the life up to which a token's row soon makes room again.

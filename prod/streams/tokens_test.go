@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
@@ -282,9 +281,6 @@ func testLifeOfAToken(t *testing.T) {
 	if v, err := s.cluster.Verify(t.Context(), daemon.VerifyOptions{}); err != nil || len(v.Breaches) > 0 {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
-
-	s.setFormat(format.Upgrade{})
-	s.expect(s.admin, "POST /access-tokens", `{"id":"in format 1",`+scope+`}`, 501, "nova upgrade")
 }
 
 func TestARevocationEndsIdleRequestsOnAnotherStar(t *testing.T) {

@@ -22,6 +22,9 @@ import (
 // ErrUnreachable is wrapped by an error of Server.Connect that is worth waiting for.
 var ErrUnreachable = errors.New("the metastore does not answer")
 
+// NeedsUpgrade is why a process on a shared metastore of an old format is not ready.
+const NeedsUpgrade = string(start.NeedsUpgrade)
+
 var errFailedRead = errors.New("a read of the metastore has failed")
 
 // Server is the life of a nova serve. It makes, opens or restores the cluster as package start decides,

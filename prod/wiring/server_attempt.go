@@ -81,7 +81,17 @@ func (a *attempt) prepare(ctx context.Context) (d start.Decision, err error) {
 			if err = a.restore(ctx, d); err == nil {
 				err = a.applySettings(ctx)
 			}
-			return d, err
+			if !errors.Is(err, daemon.ErrOldFormat) {
+				return d, err
+			}
+			a.facts = start.Facts{Mode: a.mode(), Served: a.served != "", Metastore: start.Current, Place: start.Original}
+			a.learn(err)
+			err = nil
+		case start.Upgrade:
+			a.facts.Format = start.UpToDate
+			if err = a.upgrade(ctx, d); a.learn(err) {
+				err = nil
+			}
 		case start.Wait, start.Refuse:
 			if d.Mark {
 				err = a.database().MarkCopy(ctx)
@@ -99,13 +109,13 @@ func (a *attempt) init(ctx context.Context) (format.Membership, error) {
 	return daemon.Init(ctx, a.Config, daemon.InitOptions{Name: name, RefuseNew: a.RefuseNew, Within: initWithin})
 }
 
-// applySettings gives a restored cluster the server's grace periods and new buckets, as any other start does.
+// applySettings gives a restored cluster the server's format, grace periods and new buckets, as any other start does.
 func (a *attempt) applySettings(ctx context.Context) error {
 	if _, err := a.readCluster(ctx); err != nil {
 		return err
 	}
 	isNew := func(bucket string) bool { return !slices.Contains(a.cluster.Stores, core.Store(bucket)) }
-	if a.cluster.Agreement == format.AgreementOf(&a.Dials) && !slices.ContainsFunc(slices.Concat(a.Buckets[:]...), isNew) {
+	if a.cluster.IsCurrent() && a.cluster.Agreement == format.AgreementOf(&a.Dials) && !slices.ContainsFunc(slices.Concat(a.Buckets[:]...), isNew) {
 		return nil
 	}
 	_, err := a.init(ctx)
@@ -221,6 +231,13 @@ func (a *attempt) noteUse(ctx context.Context) error {
 
 // learn reports whether an error has shown another state of the metastore.
 func (a *attempt) learn(err error) bool {
+	if errors.Is(err, daemon.ErrOldFormat) && !errors.Is(err, daemon.ErrFormat0) {
+		a.facts.Metastore, a.facts.Format, a.cause = start.Current, start.OldOwn, err
+		if a.Shared {
+			a.facts.Format = start.OldShared
+		}
+		return true
+	}
 	state, shown := metastoreBy(err)
 	if a.facts.Metastore == start.Empty && errors.Is(err, daemon.ErrOnlyInBucket) {
 		state, shown = start.Lost, true
@@ -296,11 +313,17 @@ func (a *attempt) restore(ctx context.Context, d start.Decision) error {
 	return a.RunRestore(ctx, c, o)
 }
 
+func (a *attempt) upgrade(ctx context.Context, d start.Decision) error {
+	a.Unready("the server is upgrading the cluster's format")
+	a.Log.Warn(string(d.Reason)+": upgrading it, after which earlier releases refuse it", "to", format.Newest().String())
+	return daemon.Upgrade(ctx, a.Config, daemon.UpgradeOptions{Offline: true, Report: func(step string) { a.Log.Info("upgrade: " + step) }})
+}
+
 // explain says why the server waits or is refused, and what a person can do.
 func (a *attempt) explain(d start.Decision) error {
 	const remedies = "check --postgres and --postgres-schema. If the other database is gone, drop this schema, and start again"
 	switch {
-	case d.Reason == start.NeedsPerson || d.Reason == start.OtherCluster:
+	case d.Reason == start.NeedsPerson || d.Reason == start.NeedsUpgrade || d.Reason == start.OtherCluster:
 		return a.cause
 	case d.Reason == start.SeenElsewhere:
 		return fmt.Errorf("%s has never served the cluster, which was seen to run on another database: %s", a.Name, remedies)

@@ -21,7 +21,7 @@ import (
 
 // tellUndo answers client.UndoHeader. It is called before the request has any effect.
 func tellUndo(on *daemon.Cluster, answer http.ResponseWriter, request *http.Request) {
-	if len(request.Header[client.UndoHeader]) > 0 && on.UndoWindow() > 0 {
+	if len(request.Header[client.UndoHeader]) > 0 {
 		answer.Header().Set(client.UndoHeader, fmt.Sprint(int64(on.Now()-1), " ", int64(on.UndoWindow())))
 	}
 }

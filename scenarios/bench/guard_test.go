@@ -38,7 +38,7 @@ func BenchmarkGuard(b *testing.B) {
 		return s
 	}
 	bare := connect(format.Cluster{}) // given whole keys, so that both have directories as deep
-	if err := bare.WriteCluster(b.Context(), mine); err != nil {
+	if err := bare.WriteCluster(b.Context(), mine, format.Newest()); err != nil {
 		b.Fatal(err)
 	}
 	guarded := connect(mine)

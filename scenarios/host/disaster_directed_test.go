@@ -17,7 +17,6 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/duty"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/internal/testkit/tier"
@@ -207,18 +206,9 @@ func TestErrorsNameTheStoresThatAreAway(t *testing.T) {
 	})
 }
 
-func TestTheAgeOfBackupsAcrossAnUpgrade(t *testing.T) {
+func TestTheAgeOfBackups(t *testing.T) {
 	tier.Computing(t)
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
-		setUnfinished := func(unfinished bool) {
-			r.s.locked(func() {
-				row, _ := at.unjudged.Meta.Lookup(keys.ClusterKey)
-				m := must(format.DecodeMembership(row.Val))
-				m.Upgrade = format.Upgrade{To: format.Format2, Unfinished: unfinished}
-				at.unjudged.Apply(new(core.Txn(core.Put(keys.ClusterKey, m.Encode()))), world.When{Now: now()})
-			})
-		}
-		setUnfinished(true)
 		r.s.locked(func() {
 			for _, bucket := range r.s.beside.Buckets() {
 				for _, item := range r.s.beside.Apply(new(core.List(bucket.Name, "", "", 1000)), world.When{Now: now()}).Items {
@@ -236,7 +226,7 @@ func TestTheAgeOfBackupsAcrossAnUpgrade(t *testing.T) {
 		config.Dials.BackupEvery = 60_000
 		c := must(daemon.Open(ctx, config))
 		defer c.Close()
-		defer must(c.StartAuditor(daemon.AuditorConfig{ID: "upgraded"})).Kill()
+		defer must(c.StartAuditor(daemon.AuditorConfig{ID: "idle"})).Kill()
 		metrics := must(daemon.Metrics(&daemon.Tally{}, c))
 		ageAfter := func(wait time.Duration) (seconds float64) { // 0: it is not reported
 			time.Sleep(wait)
@@ -247,10 +237,6 @@ func TestTheAgeOfBackupsAcrossAnUpgrade(t *testing.T) {
 			}
 			return 0
 		}
-		if age := ageAfter(time.Second); age != 0 {
-			t.Errorf("during the upgrade the age is %v", age)
-		}
-		setUnfinished(false)
 		if age := ageAfter(20 * time.Second); !math.IsInf(age, 1) {
 			t.Errorf("without a backup the age is %v", age)
 		}

@@ -124,7 +124,7 @@ func TestAStoreThatTakesOneWriteASecondToAKey(t *testing.T) {
 			t.Errorf("%d writes were refused: %v", refused.Load(), err)
 		}
 		for range 2 {
-			if err := s.WriteClusterIn(ctx, cluster, format.Newest()); err != nil {
+			if err := s.WriteCluster(ctx, cluster, format.Newest()); err != nil {
 				t.Error(err)
 			}
 			if _, err := s.Delete(ctx, []string{s3store.ProbePrefix + "twice"}); err != nil {

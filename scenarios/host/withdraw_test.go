@@ -30,7 +30,9 @@ func TestAClusterThatIsAdoptedDuringItsWithdrawalStays(t *testing.T) {
 			switch {
 			case q == nil:
 			case q.HTTP.Method == http.MethodPut:
-				written.Do(func() { d.u.require(bucket.WriteCluster(ctx, rival) == nil, "the rival has not begun") })
+				written.Do(func() {
+					d.u.require(bucket.WriteCluster(ctx, rival, format.Newest()) == nil, "the rival has not begun")
+				})
 			case q.HTTP.Method == http.MethodDelete || q.HTTP.URL.Query().Has("delete"):
 				deleted.Do(func() {
 					must(bucket.Delete(ctx, []string{rival.ID + "/" + s3store.Reserved + "cluster"}))

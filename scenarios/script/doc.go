@@ -13,7 +13,6 @@
 // # Scene
 //
 //	scene [stores=a,b] [express=x,y] [dial=number or time ...]   begin; see dials.go
-//	scene format=1 ...   an old format instead of the newest; in format 1, leases lead streams
 //	setup           its lines are commands; nothing of them is printed
 //	log all         print reads as well (log writes: no longer)
 //	tick 10m        time passes: sessions end, what was late lands, who waits wakes

@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/core/law"
 	"nova/internal/newcluster"
 	"nova/sim/checks"
@@ -146,7 +144,6 @@ func (s *Script) scene(args []string) error {
 		return err
 	}
 	st := core.Stores{ByClass: [core.Classes][]core.Store{{"std"}, {"xp-a", "xp-b"}}}
-	version := format.Newest()
 	for _, a := range args {
 		k, v, _ := strings.Cut(a, "=")
 		var list []core.Store
@@ -158,17 +155,11 @@ func (s *Script) scene(args []string) error {
 			st.ByClass[core.Standard] = list
 		case "express":
 			st.ByClass[core.Express] = list
-		case "format":
-			n, err := strconv.ParseUint(v, 10, 32)
-			version = format.Version(n)
-			if err != nil || version < format.Format1 || version > format.Newest() {
-				return fmt.Errorf("no format %q: give 1 to %s", v, format.Newest())
-			}
 		}
 	}
 	*s = Script{Dials: d, Stores: st, now: epoch, said: epoch, past: s.Evaluated()}
 	s.begin(world.New(world.LimitsOf(&d), world.Dialect{RepeatComplete: core.Absent, LateParts: true}, slices.Concat(st.ByClass[0], st.ByClass[1])...))
-	rows := newcluster.InFormat(version, &d, &st)
+	rows := newcluster.Rows(&d, &st)
 	s.apply(&rows, "", s.now)
 	s.judged()
 	s.changes = 0

@@ -8,7 +8,6 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
 	"nova/sim/world"
@@ -216,11 +215,10 @@ func (s *Script) verb(name string, rs []*rule, step func(t core.Turn, e *core.En
 }
 
 // leader returns the chain for which a new stream is claimed: that of the newest running star of its
-// class. Format 1 has no claims.
+// class.
 func (s *Script) leader(class core.Class) serve.Leader {
-	_, hasClaims := s.W.Meta.Lookup(keys.Notices)
 	for _, name := range slices.Backward(s.order) {
-		if p := s.procs[name]; hasClaims && !p.ended && p.star != nil && p.star.Class == class {
+		if p := s.procs[name]; !p.ended && p.star != nil && p.star.Class == class {
 			epoch, _ := p.star.Chain()
 			return serve.Leader{Star: name, Epoch: epoch}
 		}

@@ -1,15 +1,10 @@
 package script
 
 import (
-	"slices"
 	"testing"
 
 	"nova/internal/testkit/tier"
 )
-
-// differInFormat1 are the stages whose process does something else in format 1: it takes leases, or writes
-// no notice.
-var differInFormat1 = []string{"absorb", "append", "open", "delete", "policy"}
 
 // TestEveryCut cuts each stage's process at every effect, in each way, until a run
 // ends uncut.
@@ -19,7 +14,7 @@ var differInFormat1 = []string{"absorb", "append", "open", "delete", "policy"}
 // Spec ND1, ND3, R66, ST5.
 func TestEveryCut(t *testing.T) {
 	tier.Computing(t)
-	strikeEverywhere(t, stages, "", cuts)
+	strikeEverywhere(t, cuts)
 }
 
 // TestEveryError answers each effect of each stage's process badly, in each way,
@@ -28,32 +23,19 @@ func TestEveryCut(t *testing.T) {
 // Spec C5, D2, ND1, ND3, R66, ST5.
 func TestEveryError(t *testing.T) {
 	tier.Computing(t)
-	strikeEverywhere(t, stages, "", answers)
-}
-
-// A cluster that was never upgraded still leads streams by leases.
-func TestEveryFaultInFormat1(t *testing.T) {
-	tier.Computing(t)
-	var old []stage
-	for _, d := range stages {
-		if slices.Contains(differInFormat1, d.name) {
-			d.scene += " format=1"
-			old = append(old, d)
-		}
-	}
-	strikeEverywhere(t, old, " in format 1", slices.Concat(cuts, answers))
+	strikeEverywhere(t, answers)
 }
 
 // strikeEverywhere strikes at every effect. What was struck is run again, and everything comes
 // to rest.
-func strikeEverywhere(t *testing.T, stages []stage, variant string, ways []way) {
+func strikeEverywhere(t *testing.T, ways []way) {
 	for _, d := range stages {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			base := d.playSetup(t)
 			effects, changes := d.countEffects(t, base.Fork())
-			checkCount(t, d.name+variant+": effects", effects)
-			checkCount(t, d.name+variant+": changes", changes)
+			checkCount(t, d.name+": effects", effects)
+			checkCount(t, d.name+": changes", changes)
 			if *rewrite {
 				return
 			}

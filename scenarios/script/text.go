@@ -123,9 +123,6 @@ func (n *names) key(k string) string {
 			return fmt.Sprintf("%s/%d", head, id)
 		}
 	case "lease":
-		if id, err := keys.ParseStreamLease(k); err == nil {
-			return fmt.Sprintf("lease/stream/%d", id)
-		}
 		if star, ep, err := keys.ParseChainLease(k); err == nil {
 			return fmt.Sprintf("lease/chain/%s/%d", star, ep)
 		}

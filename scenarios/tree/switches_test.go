@@ -14,7 +14,7 @@ import (
 // does not, so their number must not grow. The rule is in core/doc.go.
 func TestTheCoreHasFewSwitches(t *testing.T) {
 	t.Chdir(root)
-	const most = 25
+	const most = 13
 	var tests []string
 	for field := range reflect.TypeFor[core.Dials]().Fields() {
 		tests = append(tests, field.Name+` ((>|==|!=|<=) 0|(<|>=) 1)\b`)

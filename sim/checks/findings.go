@@ -42,23 +42,6 @@ func ObserveFindings(s *sim.Sim, j *Judge) *Findings {
 	return f
 }
 
-// SeemsDamaged reports whether an object's footer has arrived damaged so often that a reader may not
-// tell that from a damaged object.
-func (f *Findings) SeemsDamaged(object string) bool { return f.garbled[object] >= core.DamagedReads }
-
-// PutFormat returns the write of the cluster's row with a format.
-func PutFormat(s *sim.Sim, v format.Version) core.Write {
-	cluster := format.Membership{Cluster: format.Cluster{ID: "sim"}, Stores: slices.Compact(slices.Concat(s.Stores.ByClass[:]...)),
-		Agreement: format.AgreementOf(&s.Dials), Upgrade: format.Upgrade{To: v}}
-	return core.Put(keys.ClusterKey, cluster.Encode())
-}
-
-func (f *Findings) hasOldFormat() bool {
-	row, _ := f.sim.World.Meta.Lookup(keys.ClusterKey)
-	cluster, err := format.DecodeMembership(row.Val)
-	return err == nil && cluster.Upgrade.To < format.Format3
-}
-
 func (f *Findings) replied(e *sim.Effect, r *core.Reply) {
 	op := &e.Op
 	f.checked.replied(e, r)
@@ -137,10 +120,6 @@ func (f *Findings) changed(cs []world.Change) {
 			if was.State == format.ChainOpen && !hasWrite(&e.Op, core.VIf, "due/denorm/") {
 				why = "does not compare the batch marker, which proves slots committed"
 			}
-		case kind == "chain" && strings.HasSuffix(c.Key, keys.PartTrim):
-			if cursors, _ := format.DecodeChainTrim(c.Val); cursors.Ahead != (format.TrimRange{}) && f.hasOldFormat() {
-				why = "the cluster's format has no such value"
-			}
 		}
 		if why != "" {
 			f.sim.BreakLaw(law.Bytes, "%s changes %s, and %s", e.Proc.Name, c.Key, why)
@@ -162,9 +141,6 @@ func (f *Findings) placeIn(id uint64, object string) (Place, bool) {
 }
 
 func (f *Findings) whyNoDamage(e *sim.Effect, c *world.Change) string {
-	if f.hasOldFormat() {
-		return "the cluster's format has no such row"
-	}
 	object, _ := keys.ParseDamagedCopies(c.Key)
 	was, _ := format.DecodeDamagedCopies(c.Was)
 	is, _ := format.DecodeDamagedCopies(c.Val)

@@ -63,9 +63,7 @@ func ofMachine(p *sim.Proc) (n int) {
 // three stores.
 func mostInFlight(d *core.Dials) int {
 	lane := max(d.ProbeWidth, d.MemberWidth*max(d.PartWidth, d.FootersAbreast, 2), 3*d.DeleteBatch, 3*d.Pipeline, 3*d.StreamsPerTxn, d.TeardownWidth*d.ProbeWidth)
-	if d.SlotsAhead > 0 {
-		lane = max(lane, 3*d.SlotsAhead, absorbLanes*3*d.StreamsPerTxn)
-	}
+	lane = max(lane, 3*d.SlotsAhead, absorbLanes*3*d.StreamsPerTxn)
 	return 16 + 8*d.DrainWidth*lane + 8*d.Pipeline
 }
 
@@ -205,7 +203,7 @@ func settleGroup(s *sim.Sim, op *core.Op) group {
 	case core.KReadRange, core.KList:
 		return group{"FootersAbreast, or replicas", max(d.FootersAbreast, stores, stores*d.SlotsAhead), true}
 	case core.KGet:
-		return group{"StreamsPerTxn, three times", max(3*d.StreamsPerTxn, wideLanes(d)), true}
+		return group{"StreamsPerTxn, three times", max(3*d.StreamsPerTxn, absorbLanes), true}
 	case core.KCreate:
 		return group{"Pipeline, for each store", stores * d.Pipeline, true}
 	case core.KDelete:
@@ -214,10 +212,8 @@ func settleGroup(s *sim.Sim, op *core.Op) group {
 	return group{}
 }
 
-// absorbLanes is how many transactions of one batch a settlement may have in flight, if it reads ahead.
+// absorbLanes is how many transactions of one batch a settlement may have in flight.
 const absorbLanes = 7
-
-func wideLanes(d *core.Dials) int { return absorbLanes * min(d.SlotsAhead, 1) }
 
 // replicas returns to how many stores a slot goes at most.
 func replicas(s *sim.Sim) (n int) {
@@ -248,7 +244,7 @@ func starGroup(s *sim.Sim, e *sim.Effect, level int) group {
 	case branch == starClaims && level == 3:
 		return group{"StreamsPerTxn, twice", 2 * d.StreamsPerTxn, true}
 	case branch == starPhase && level == 2:
-		g := group{"DrainWidth", max(d.DrainWidth, wideLanes(d)), leaf}
+		g := group{"DrainWidth", max(d.DrainWidth, absorbLanes), leaf}
 		if x := settleGroup(s, &e.Op); leaf && x.width > g.width {
 			return x
 		}

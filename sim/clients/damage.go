@@ -204,9 +204,6 @@ func (w *Workload) heldUp(s *sim.Sim) string {
 			return r.Key + " is neither rewritten nor waits for a slot of its own"
 		}
 	}
-	if s.Options.Format2 { // A trim-check from before the upgrade could pass no batch.
-		return ""
-	}
 	for _, b := range s.World.Buckets() {
 		for i := range b.Len() {
 			key := b.Object(i).Key

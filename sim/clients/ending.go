@@ -19,9 +19,6 @@ import (
 // lives on. Auditors that are gone are replaced.
 func (w *Workload) StopRequests(s *sim.Sim) {
 	w.stopped = true
-	if s.Options.Format2 {
-		writeAsHost(s, checks.PutFormat(s, format.Format3))
-	}
 	for _, key := range w.temporary {
 		restore(s, key)
 	}

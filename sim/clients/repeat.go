@@ -59,8 +59,6 @@ func (w *Workload) RepeatRequest(s *sim.Sim, a *sim.Request) string {
 		return takeAway(s, a)
 	case sim.AskDamageBackup:
 		w.damageSealed(s, a.Key)
-	case sim.AskSwitch:
-		enableNotices(s)
 	case sim.AskMisdate:
 		return w.misdate(s, a.Key)
 	case sim.AskPause:

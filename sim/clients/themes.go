@@ -19,9 +19,6 @@ import (
 
 // beginTheme adds what the run's options need besides requests.
 func (w *Workload) beginTheme(s *sim.Sim) {
-	if s.Options.Format2 {
-		writeAsHost(s, checks.PutFormat(s, format.Format2))
-	}
 	if w.judge == nil {
 		return
 	}

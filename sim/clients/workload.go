@@ -120,7 +120,7 @@ func (w *Workload) MakeRequest(s *sim.Sim) {
 		w.getRecordsIn(s)
 		return
 	}
-	if w.askInLull(s) || w.askAboutBackups(s) || w.switchSometimes(s) {
+	if w.askInLull(s) || w.askAboutBackups(s) {
 		return
 	}
 	if len(w.streams) == 0 {

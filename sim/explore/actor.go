@@ -76,15 +76,6 @@ func trimClient(id, to uint64) Actor {
 	return a
 }
 
-// openingStar makes a star that opens a stream on a chain of its own.
-func openingStar(star string, epoch, id uint64) Actor {
-	a := newActor("opener", func(m *serve.Open, t core.Turn, e *core.Env) bool {
-		return m.Step(t, e, star, epoch, id, core.Version{}) != core.Working
-	})
-	a.HasSession = true
-	return a
-}
-
 // operator makes an operator who decommissions a star.
 func operator(star string) Actor {
 	return newActor("operator", func(m *admin.Decommission, t core.Turn, e *core.Env) bool {

@@ -28,7 +28,6 @@ var counts = map[string]int{
 	"reap-reader":    251224,
 	"reap-two":       119286,
 	"retire":         3475851,
-	"settle-open":    3795272,
 	"settle-retry":   425397,
 	"settle-two":     4608142,
 	"settle-wide":    977628,

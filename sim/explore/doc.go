@@ -10,8 +10,7 @@
 // The laws that need a longer history are left to the runs by seed (package sim): law 3,
 // who asked that records go; law 6, an object stays what it was; law 7, widths; the part
 // of law 8 about clocks and the quiesce; and what reads back in the end. Only the models
-// of claims.go run whole stars. No model keeps backups. All have the newest format, except
-// settle-open, whose subject is format 1's open under a lease.
+// of claims.go run whole stars. No model keeps backups.
 //
 // # Speed
 //

@@ -7,7 +7,6 @@ import (
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/newcluster"
 	"nova/sim/world"
 )
 
@@ -34,7 +33,7 @@ const (
 func Worlds() []*SmallWorld {
 	return []*SmallWorld{
 		reapTwo(), reapReader(), settleRetry(), settleTwo(), orphanLate(), orphanRetry(), uploadLeft(), trimTwo(), trimRewrite(), collect(), collectTwo(),
-		age(), buryTwo(), buryUnsettled(), settleZombie(), settleOpen(), absorbRewrite(), retire(), settleWide(), basinAgain(),
+		age(), buryTwo(), buryUnsettled(), settleZombie(), absorbRewrite(), retire(), settleWide(), basinAgain(),
 		orderTrim(), orderRewrite(), orderRetire(), tokenAgain(), claimTwo(), claimSettle(), claimEmpty(),
 		claimCreate(), longSettle(), longRewrite(), mergeRetry(), mergeFirst(), mergeLast(),
 	}
@@ -238,22 +237,6 @@ func settleZombie() *SmallWorld {
 	b.sendLateSlot("star", 1, 0, slotPart{1, 1})
 	b.armSettle("star", 1, startTime)
 	return b.finish(FaultBudget{Cuts: 1}, batchMarkers, batchSchedule, slotObjects)
-}
-
-func settleOpen() *SmallWorld {
-	b := newBuilder("settle-open", "in format 1, another star opens a stream whose last epoch an auditor settles; its own chain waits beyond the horizon, so none of it comes to rest",
-		auditor("auditor-a", duty.SettleWork), openingStar("other", 2, 1))
-	b.apply(newcluster.InFormat(format.Format1, &b.world.Dials, &b.world.Stores))
-	b.createStream(1, 0)
-	b.mintChain("star", 1)
-	b.putRow(keys.Writer(1), format.Writer{Star: "star", Epoch: 1}.Encode())
-	b.writeSlot(slotPart{1, 1})
-	b.mintChain("other", 2)
-	b.registerStar("other")
-	b.armSettle("star", 1, startTime)
-	b.armSettle("other", 2, startTime+90_000)
-	b.world.horizon = startTime + 2_500
-	return b.finish(FaultBudget{}, batchMarkers, batchSchedule, slotObjects, settleMarkers, chainRows)
 }
 
 func absorbRewrite() *SmallWorld {

@@ -66,8 +66,8 @@ func (r *Record) head(key, val string) (err error) {
 	case "dials":
 		err = decodeJSON(val, &r.Dials)
 	case "options":
-		r.Options = &sim.Options{}
-		err = decodeJSON(val, r.Options)
+		var stored storedOptions
+		err, r.Options = decodeJSON(val, &stored), &stored.Options
 	case "world":
 		var out string
 		if _, err = fmt.Sscanf(val, "repeat-complete=%s late-parts=%t", &out, &r.Dialect.LateParts); err != nil {
@@ -108,8 +108,14 @@ func encodeJSON[T core.Dials | sim.Options](v *T) []byte {
 	return text
 }
 
+// storedOptions also takes the options by which earlier releases chose an old format.
+type storedOptions struct {
+	sim.Options
+	Leases, Format2 bool
+}
+
 // decodeJSON refuses an unknown name: without its value the run would be another.
-func decodeJSON[T core.Dials | sim.Options](text string, v *T) error {
+func decodeJSON[T core.Dials | storedOptions](text string, v *T) error {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.DisallowUnknownFields()
 	return d.Decode(v)

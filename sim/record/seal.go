@@ -56,7 +56,7 @@ func checkVersion(first string) error {
 	case n > own:
 		return fmt.Errorf("it is of a newer version, %d: this build reads %d", n, own)
 	}
-	return fmt.Errorf("it is of an older form, version %d, without a checksum: this build reads %d; run its seed again to get a new one", n, own)
+	return fmt.Errorf("it is of an older form, version %d, without a checksum: this build reads %d; replay it with a build of release 0.1, which is commit 22a9a43, or run its seed again to get a new one", n, own)
 }
 
 // clipped returns a line in quotes, shortened if it is long.

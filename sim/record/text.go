@@ -9,13 +9,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 
 	"nova/core"
+	"nova/core/transcript"
 	"nova/faults"
 	"nova/internal/wholefile"
-	"nova/sim"
 )
 
 // ErrText is wrapped by every error about a record's text.
@@ -132,6 +133,9 @@ func word(s string) (string, error) {
 	return s, nil
 }
 
+// formatSwitch is a choice in the records of earlier releases. Every run now begins in the newest format.
+var formatSwitch = regexp.MustCompile(`^\d+ ask \d+ switch$`)
+
 // Decode reads what Encode wrote.
 func Decode(text []byte) (*Record, error) {
 	body, err := checkedBody(text)
@@ -140,7 +144,7 @@ func Decode(text []byte) (*Record, error) {
 	}
 	in := bufio.NewScanner(bytes.NewReader(body))
 	in.Buffer(nil, len(body)+1) // A line of the origin may hold the state of a machine.
-	r := &Record{Dials: sim.DrawDials(sim.ReplayTape(nil))}
+	r := &Record{}
 	n, lines, seen := 1, -1, map[string]bool{} // the first line was read
 	var tape strings.Builder
 	fail := func(err error) (*Record, error) {
@@ -152,6 +156,8 @@ func Decode(text []byte) (*Record, error) {
 		key, val, _ := strings.Cut(t, " ")
 		var err error
 		switch {
+		case lines > 0 && formatSwitch.MatchString(t):
+			lines--
 		case lines >= 0 && key != "" && key[0] >= '0' && key[0] <= '9':
 			var l *Line
 			if l, err = parseLine(strings.Fields(t)); err == nil {
@@ -184,6 +190,7 @@ func Decode(text []byte) (*Record, error) {
 	if lines != len(r.Lines) {
 		return fail(fmt.Errorf("it has %d choices, and says %d", len(r.Lines), lines))
 	}
+	transcript.CompleteDials(&r.Dials)
 	if err := r.Dials.Check(); err != nil {
 		return fail(err)
 	}

@@ -156,7 +156,7 @@ func (c *check) prepare(ctx context.Context) (err error) {
 			return err
 		}
 		c.stores = append(c.stores, &recorded{Store: s, folder: owner.ID + "/"})
-		if err := s.WriteCluster(ctx, owner); err != nil {
+		if err := s.WriteCluster(ctx, owner, format.Newest()); err != nil {
 			return err
 		}
 	}

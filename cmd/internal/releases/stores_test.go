@@ -70,7 +70,7 @@ func (f *fixture) put(key, value string) {
 }
 
 func (f *fixture) options() upgrade.Options {
-	return upgrade.Options{Offline: true, Report: func(string) {}}
+	return upgrade.Options{UpgradeOptions: daemon.UpgradeOptions{Offline: true, Report: func(string) {}}}
 }
 
 func (f *fixture) upgrade() error { return upgrade.Run(f.t.Context(), f.config, f.options()) }
@@ -103,7 +103,7 @@ func (f *fixture) checkMigrated() {
 	}
 	v, err := c.Verify(f.t.Context(), daemon.VerifyOptions{})
 	must(f.t, err)
-	if old := oldObjects(f.t, f.dir); !v.OK || old != nil || upgrade.Needed(c.Identity()) {
+	if old := oldObjects(f.t, f.dir); !v.OK || old != nil || !c.Identity().IsCurrent() {
 		f.t.Errorf("violations %v, old objects %q, %+v", v.Breaches, old, c.Identity().Upgrade)
 	}
 }

@@ -35,7 +35,17 @@ func TestTheSwitch(t *testing.T) {
 			t.Fatalf("%v, want %q", err, want)
 		}
 	}
-	register := func(process string) { f.put(keys.Star("old"), format.Star{Process: process}.Encode()) }
+	register := func() { f.put(keys.Star("old"), format.Star{Process: "old-abcdefghij"}.Encode()) }
+	stop := func() {
+		_, err := f.stack.Client().Delete(t.Context(), demo.Prefix+keys.Star("old"))
+		must(t, err)
+	}
+	refusesToServe := func(want string) {
+		t.Helper()
+		_, err := daemon.Open(t.Context(), f.config)
+		fails(err, want+", and this release serves only")
+		f.checkStatus(want + ", which this release does not serve")
+	}
 	marks := objects(t, f.dir, func(key string) bool { return strings.HasSuffix(key, "/nova/cluster") })
 
 	without := f.config // The flags leave the express bucket out, and it is not the cluster's.
@@ -43,21 +53,21 @@ func TestTheSwitch(t *testing.T) {
 	must(t, os.Rename(marks[0], marks[0]+"-"))
 	fails(upgrade.Run(t.Context(), without, f.options()), "nova-express")
 	must(t, os.Rename(marks[0]+"-", marks[0]))
-	register("old-abcdefghij")
+	register()
 	fails(f.upgrade(), "star old")
-	f.checkStatus("format 1; format 3 (nova upgrade) is needed for")
+	refusesToServe("format 1")
 
-	register("new" + format.Newest().ProcessSuffix())
+	stop()
 	racing := f.options()
 	racing.Report = func(step string) {
 		if step == "mark the buckets" {
-			register("old-abcdefghij")
+			register()
 		}
 	}
 	fails(upgrade.Run(t.Context(), f.config, racing), "star old")
-	f.checkStatus("the upgrade to format 2 is not finished")
+	refusesToServe("an unfinished upgrade to format " + format.Newest().String())
 
-	register("new" + format.Newest().ProcessSuffix())
+	stop()
 	must(t, errors.Join(f.upgrade(), f.upgrade()))
 	f.checkStatus("format 3 backups")
 	for _, file := range marks {
@@ -73,28 +83,4 @@ func TestTheSwitch(t *testing.T) {
 	if _, err := daemon.Open(t.Context(), f.config); !errors.Is(err, daemon.ErrUnknownFormat) || !errors.Is(running.WatchFormat(), daemon.ErrUnknownFormat) {
 		t.Errorf("on a later format: %v", err)
 	}
-}
-
-func TestTheSwitchFromFormat2KeepsItsFeatures(t *testing.T) {
-	tier.Long(t)
-	f := openFixture(t, release2)
-	f.checkStatus("format 2; format 3 (nova upgrade) is needed for listing and accepting damaged records")
-	interrupted := f.options()
-	interrupted.Report = func(step string) {
-		if step == "mark the buckets" {
-			f.put(keys.Star("old"), format.Star{Process: "old" + format.Format2.ProcessSuffix()}.Encode())
-		}
-	}
-	if err := upgrade.Run(t.Context(), f.config, interrupted); err == nil || !strings.Contains(err.Error(), "star old") {
-		t.Fatalf("beside a star of format 2: %v", err)
-	}
-	f.checkStatus("the upgrade to format 3 is not finished")
-	f.checkStatus("format 3; format 3 (nova upgrade) is needed for listing and accepting damaged records")
-	unfinished, _ := f.open()
-	if _, err := unfinished.BackUp(t.Context()); err != nil {
-		t.Errorf("a backup during the upgrade: %v", err)
-	}
-	f.put(keys.Star("old"), format.Star{Process: "new" + format.Newest().ProcessSuffix()}.Encode())
-	must(t, f.upgrade())
-	f.checkStatus("format 3 backups")
 }

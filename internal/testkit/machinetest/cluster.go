@@ -19,7 +19,6 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/newcluster"
 	"nova/sim/world"
@@ -69,9 +68,6 @@ func New(t *testing.T, dials core.Dials, stores core.Stores) *Cluster {
 	c.setUp(newcluster.Rows(&dials, &stores))
 	return c
 }
-
-// InFormat gives the cluster another format, for a test whose subject that is.
-func (c *Cluster) InFormat(v format.Version) { c.setUp(newcluster.InFormat(v, &c.Dials, &c.Stores)) }
 
 // Clone copies the stored state and its history, without the processes and the hooks.
 func (c *Cluster) Clone() *Cluster {

@@ -47,6 +47,17 @@ const (
 // Outdated reports whether the metastore holds rows of the cluster that may not be served.
 func (m Metastore) Outdated() bool { return m == SetBack || m == Forked || m == Superseded }
 
+// Format is how the format of a Current metastore compares with this release's. It is UpToDate until Serve, which
+// makes every other check first, has found otherwise.
+type Format uint8
+
+// The results.
+const (
+	UpToDate  Format = iota
+	OldOwn           // no other process has this metastore
+	OldShared        // only a person knows that all other processes are stopped, and that none is to be rolled back
+)
+
 // Attempt is how an unfinished restore compares with the newest generation in the buckets.
 type Attempt uint8
 
@@ -104,6 +115,7 @@ type Facts struct {
 	Failure   Failure
 	Metastore Metastore
 	Attempt   Attempt // if Metastore is Unfinished, and a directory: another's restore may be filling a database
+	Format    Format
 	Place     Place
 	Others    Others
 	// Expected says that another metastore may be about to return: within the grace period, it was heard
@@ -115,11 +127,12 @@ type Facts struct {
 // Action is what the server does next.
 type Action uint8
 
-// The actions. After Ask, the decision is made again with the answer. After Wait, all facts are gathered again.
+// The actions. After Ask and Upgrade, the decision is made again. After Wait, all facts are gathered again.
 const (
 	Serve Action = iota
 	Create
 	Restore
+	Upgrade
 	Ask
 	Wait
 	Refuse
@@ -143,6 +156,8 @@ const (
 	ServedElsewhere Reason = "the cluster runs on another metastore"
 	Contested       Reason = "a server on another metastore is starting or restoring the cluster"
 	MayReturn       Reason = "the cluster's last metastore may return"
+	OldFormat       Reason = "the cluster has an old format"
+	NeedsUpgrade    Reason = "the cluster has an old format, and needs nova upgrade"
 	Silence         Reason = "no other metastore serves the cluster"
 )
 
@@ -174,7 +189,7 @@ func Decide(f Facts) Decision {
 	case f.Metastore == Empty && !f.Served:
 		return Decision{Action: Create, Reason: NoCluster}
 	case f.Metastore == Current && (f.Place == Original || f.Place == Unmarked):
-		return Decision{Action: Serve, Reason: HasCluster}
+		return f.serve(HasCluster)
 	case f.Metastore != Current && f.Mode == Plain, f.Metastore.Outdated() && !unattended:
 		return Decision{Action: Refuse, Reason: NeedsPerson}
 	case f.Metastore == Lost && told:
@@ -199,9 +214,21 @@ func Decide(f Facts) Decision {
 	case f.Expected && unattended:
 		return Decision{Action: Wait, Reason: MayReturn}
 	case f.Metastore == Current:
-		return Decision{Action: Serve, Reason: Silence}
+		return f.serve(Silence)
 	}
 	return Decision{Action: Restore, Reason: Silence, Quick: f.Mode != Recover || f.Metastore == SetBack}
+}
+
+// serve is the decision for a metastore that may be served once it has this release's format.
+func (f Facts) serve(why Reason) Decision {
+	switch f.Format {
+	case OldOwn:
+		return Decision{Action: Upgrade, Reason: OldFormat}
+	case OldShared:
+		return Decision{Action: Wait, Reason: NeedsUpgrade}
+	default:
+		return Decision{Action: Serve, Reason: why}
+	}
 }
 
 // HasClaim reports whether the metastore has served the cluster, or has rows and has taken the place of

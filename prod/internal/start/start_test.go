@@ -136,3 +136,15 @@ func TestEveryCombinationKeepsTheRules(t *testing.T) {
 		}
 	}
 }
+
+// An old format changes only the decision to serve, so an upgrade follows every other check.
+func TestOnlyAServerThatWouldServeUpgrades(t *testing.T) {
+	for f, d := range everyCase {
+		for format, want := range map[Format]Action{OldOwn: Upgrade, OldShared: Wait} {
+			f.Format = format
+			if got := Decide(f); d.Action == Serve && got.Action != want || d.Action != Serve && got != d {
+				t.Fatalf("%+v: %+v, and %+v in the newest format", f, got, d)
+			}
+		}
+	}
+}

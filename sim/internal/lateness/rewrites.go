@@ -97,8 +97,8 @@ func (w *rewrites) sent(e *sim.Effect) {
 // judgeLookup requires that one stream's trigger does not have the rows of the quiet streams beside it read.
 func (w *rewrites) judgeLookup(stream string, b *batch) {
 	d := &w.Dials
-	dense := d.DenseStreams > 0 && len(b.chunks) >= d.DenseStreams
-	if !b.early || !dense || d.SpreadSlots == 0 || b.chunks[stream] == 0 || b.checked[stream] {
+	dense := len(b.chunks) >= d.DenseStreams
+	if !b.early || !dense || b.chunks[stream] == 0 || b.checked[stream] {
 		return
 	}
 	if least := d.SizeTrigger / 2 / int64(d.SpreadSlots); b.streamBytes[stream] < least {

@@ -3,7 +3,6 @@ package oracle
 import (
 	"strings"
 
-	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
@@ -12,18 +11,13 @@ import (
 	"nova/sim/world"
 )
 
-// leaseless reports whether stars lead streams without leases by now.
-func (o *Oracle) leaseless() bool { return o.row(keys.Notices).Rev != 0 }
-
-// checkLeadership holds that a stream leaves only a chain that is swept, and, once there are
-// notices, that each change of a descriptor and each Trim has one, and that no stream has a lease.
+// checkLeadership holds that a stream leaves only a chain that is swept, and that each change of a
+// descriptor and each Trim has a notice.
 func (o *Oracle) checkLeadership(e *sim.Effect, c *world.Change) {
-	if c.Kind != world.RowPut || !o.leaseless() {
+	if c.Kind != world.RowPut {
 		return
 	}
 	switch {
-	case strings.HasPrefix(c.Key, "lease/stream/"):
-		o.sim.BreakLaw(law.Cursors, "%s is taken after leases have ended", c.Key)
 	case strings.HasPrefix(c.Key, "trim/") && e.Proc.Role(e.Path) == "trim":
 		if id, _ := keys.ParseTrim(c.Key); !writes(&e.Op, keys.Notices) || !writes(&e.Op, keys.Notice(id)) {
 			o.sim.BreakLaw(law.Cursors, "%s is raised without a notice", c.Key)
@@ -50,7 +44,7 @@ func (o *Oracle) chainState(w format.Writer) format.ChainState {
 // namesStar reports whether a writer record names the star that was asked.
 func (q *request) namesStar(val string) bool { return writer(val).Star == q.proc.Actor.Name() }
 
-// checkClaimed judges an open without leases, and returns how many entries its answer must cover.
+// checkClaimed judges an open, and returns how many entries its answer must cover.
 func (q *request) checkClaimed(first bool) (least int) {
 	key := keys.Writer(q.Stream)
 	if first && (!q.ever(key, q.namesStar) || !q.wasLive(q.Stream)) {
@@ -73,33 +67,21 @@ func (q *request) mayBeHeld() bool {
 	})
 }
 
-// mustHaveClaim is mustLead without leases: no other star has had the stream since it was opened.
+// mustHaveClaim reports whether no other star has had the stream since it was opened.
 // After a roll or an eviction the star claims it again, unless that fails.
 func (q *request) mustHaveClaim(stream uint64, v *view) bool {
 	since := v.lead.since
-	return v.lead.opened.noticed && !q.claimFailed() && !since.ever(keys.Writer(stream), func(val string) bool { return !q.namesStar(val) })
+	return !q.claimFailed() && !since.ever(keys.Writer(stream), func(val string) bool { return !q.namesStar(val) })
 }
 
 // mayForgetSession reports whether a star may have dropped a stream from memory since a chunk.
 func (q *request) mayForgetSession(c *chunk) bool {
-	return q.leaseless() && (q.sim.Now()-c.askedAt >= q.sim.Dials.StreamIdle || c.request.claimFailed() && c.request.hasRolled() ||
-		q.proc.Excuses(sim.ForgottenSession, c.request.seen, nil))
+	return q.sim.Now()-c.askedAt >= q.sim.Dials.StreamIdle || c.request.claimFailed() && c.request.hasRolled() ||
+		q.proc.Excuses(sim.ForgottenSession, c.request.seen, nil)
 }
 
 // claimsBranch is the branch of a star in which it claims streams.
 const claimsBranch = 6
-
-// rollBranch is the branch of a star in which a roll opens leased streams again.
-const rollBranch = 3
-
-// noteLeaseGone notes that a roll drops a stream: its star has yet to hear that leases have ended.
-func (o *Oracle) noteLeaseGone(e *sim.Effect, r *core.Reply) {
-	if descriptor, isLease := strings.CutPrefix(e.Op.Key, "lease/"); isLease && r.Outcome == core.Absent && e.Path.Branch(0) == rollBranch && o.leaseless() {
-		if id, err := keys.ParseStream(descriptor); err == nil {
-			o.process(e.Proc).lead(id).releasedAt = o.changes + 1
-		}
-	}
-}
 
 // claimFailed reports whether an effect of a claim has failed since the request.
 func (q *request) claimFailed() bool { return q.process(q.proc).claimFailedAt >= q.began }

@@ -75,7 +75,7 @@ func (o *Oracle) isObsoleteMarker(key string) bool {
 // checkCompares judges a transaction that has made changes.
 func (o *Oracle) checkCompares(e *sim.Effect, cs []world.Change) {
 	role := e.Proc.Role(e.Path)
-	if prefix := guardOfStep(e, cs, role); !compares(&e.Op, prefix) && prefix != "" && (prefix != "lease/stream/" || !o.leaseless()) {
+	if prefix := guardOfStep(e, cs, role); !compares(&e.Op, prefix) && prefix != "" {
 		o.sim.BreakLaw(law.Cursors, "%s is written by a transaction that compares no row under %q", cs[0].Key, prefix)
 	}
 	for i := range cs {
@@ -108,8 +108,6 @@ func guardOfStep(e *sim.Effect, cs []world.Change, role string) string {
 		}
 		return "lease/settle/"
 	case is("writer/") && len(cs) == 1: // An open.
-		return "lease/stream/"
-	case is("lease/stream/"):
 		return "stream/"
 	case is("lease/") && c.New, is("due/settle/") && role == "decommission":
 		return "chain/"

@@ -103,7 +103,7 @@ func (o *Oracle) noteReply(e *sim.Effect, r *core.Reply) {
 			j.intents[op.Txn[i].Version.Key] = r.Rev
 		}
 		for _, w := range op.Txn[:min(len(op.Txn), rememberedWrites)] {
-			if o.sim.Dials.SlotsAhead > 0 && strings.HasPrefix(w.Version.Key, "due/denorm/") && compares(op, "lease/settle/") {
+			if strings.HasPrefix(w.Version.Key, "due/denorm/") && compares(op, "lease/settle/") {
 				continue // The lanes of a settlement's absorb share their marker.
 			}
 			if w.Verb == core.VIf && w.Version.Rev != 0 && slices.ContainsFunc(op.Txn, func(x core.Write) bool { return x.Verb != core.VIf && x.Version.Key == w.Version.Key }) {

@@ -8,7 +8,7 @@
 //	rows.go       footers, refs and writer records
 //	star.go       answers of stars; append.go: those to appends
 //	replicas.go   how many replicas and unabsorbed slots a star has
-//	claims.go     leadership without leases, and notices
+//	claims.go     leadership, and notices
 //	verbs.go      create, trim, policy and delete; settings.go: what a policy changes; read.go: reads
 //	seek.go       seeks by time; basin.go: the deletion of a basin; empty.go: delete-on-empty
 //	end.go        the end of a stream, found without its leader
@@ -49,8 +49,8 @@
 //
 //   - A transaction compares each row that it changes, and the descriptor, lease or head under which it
 //     writes (invariant 5). sim/internal/oracle/compares.go has the exceptions.
-//   - A stream leaves only a chain that is swept, and a deleted stream has no tail (3). Once there are
-//     notices, each change of a descriptor has one, and no stream has a lease (5).
+//   - A stream leaves only a chain that is swept, and a deleted stream has no tail (3). Each change of a
+//     descriptor has a notice (5).
 //   - A reap-check confirms only a dead object (4).
 //   - A marker fails only with a cause, counts the failure, waits for its backoff, and says why it is
 //     parked (8).
@@ -205,7 +205,6 @@ func (o *Oracle) replied(e *sim.Effect, r *core.Reply) {
 	o.noteHarm(e)
 	o.noteFooter(e, r)
 	o.checkShards(e, r)
-	o.noteLeaseGone(e, r)
 	if r.Outcome != core.OK && r.Outcome != core.Absent && e.Path.Branch(0) == claimsBranch {
 		o.process(e.Proc).claimFailedAt = o.changes
 	}

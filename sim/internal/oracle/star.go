@@ -2,7 +2,6 @@ package oracle
 
 import (
 	"slices"
-	"strings"
 
 	"nova/core"
 	"nova/core/format"
@@ -45,14 +44,13 @@ const firstSlotBranch = 16
 // lead is what passed between one star and the clients of one stream.
 type lead struct {
 	opened   *request          // the last open that succeeded, or nil
-	lease    int64             // the revision of the stream's lease then
 	since    Call              // from the answer to that open
 	sessions map[uint64]*chunk // the last chunk that each session sent
 	claimed  bool              // an append or a tail may have claimed the stream
 	sent     uint64            // records that clients sent
 	decided  uint64            // those of them that were answered
 
-	releasedAt uint64 // the first change after the star last dropped the stream: as empty, or with its lease
+	releasedAt uint64 // the first change after the star last dropped the stream as empty
 }
 
 func (s *star) lead(stream uint64) *lead {
@@ -67,7 +65,6 @@ type request struct {
 	Call
 	serve.Request
 	malformed bool
-	noticed   bool     // there were notices before the request
 	headReads int      // of the star, before the request
 	view               // of an open or a question for the tail
 	chunks    []*chunk // of an append
@@ -89,9 +86,9 @@ func (o *Oracle) Asked(p *sim.Proc, r serve.Request) {
 	if s.closing || r.Verb == serve.VerbRenew { // A closing star takes no request; a renewal has no answer.
 		return
 	}
-	q := &request{Call: o.Begin(p), Request: r, view: o.view(p, r.Stream), malformed: isMalformed(&r), headReads: s.headReads, noticed: o.leaseless()}
+	q := &request{Call: o.Begin(p), Request: r, view: o.view(p, r.Stream), malformed: isMalformed(&r), headReads: s.headReads}
 	for _, earlier := range s.waiting { // An open may join the settlement of an earlier one, and share its fate.
-		if q.noticed && isOpen(q.Verb) && isOpen(earlier.Verb) {
+		if isOpen(q.Verb) && isOpen(earlier.Verb) {
 			q.failures, q.seen = min(q.failures, earlier.failures), min(q.seen, earlier.seen)
 		}
 	}
@@ -140,7 +137,7 @@ func (o *Oracle) Answered(p *sim.Proc, a *serve.Answer) {
 		q.checkReclaimed()
 		q.checkOpened(a.Tail)
 	case a.Outcome == serve.Tailed && q.Verb == serve.VerbTail:
-		if q.noticed && !q.wasLive(q.Stream) {
+		if !q.wasLive(q.Stream) {
 			q.wrong(law.Acked, "stream %d has a tail, and was deleted before the request", q.Stream)
 		}
 		st := o.stream(q.Stream)
@@ -163,22 +160,12 @@ func (q *request) checkTail(tail serve.Tail, least int) int {
 	return n
 }
 
-func (q *request) holds(lease string) bool { return strings.HasSuffix(lease, "\n"+q.proc.Name) }
-
 // checkOpened judges an open. A star that leads the stream already answers from memory: with the
-// appends that are under way, and even if it has lost its lease unawares.
+// appends that are under way, and even if it has lost the stream unawares.
 func (q *request) checkOpened(tail serve.Tail) {
-	l, lease, st := q.process(q.proc).lead(q.Stream), q.row(keys.StreamLease(q.Stream)), q.stream(q.Stream)
-	least := 0
-	if q.leaseless() {
-		least = q.checkClaimed(l.opened == nil && !l.claimed)
-	} else if l.opened == nil && (!q.ever(keys.StreamLease(q.Stream), q.holds) || !q.wasLive(q.Stream)) {
-		q.wrong(law.Contract, "stream %d is opened without its lease, or does not live", q.Stream)
-	}
-	l.opened, l.lease, l.since = q, -1, q.Begin(q.proc)
-	if q.holds(lease.Val) {
-		least, l.lease = q.told, lease.Rev
-	}
+	l, st := q.process(q.proc).lead(q.Stream), q.stream(q.Stream)
+	least := q.checkClaimed(l.opened == nil && !l.claimed)
+	l.opened, l.since = q, q.Begin(q.proc)
 	switch underWay := l.sent - q.lead.decided; {
 	case underWay == 0:
 		q.checkTail(tail, least)
@@ -210,12 +197,12 @@ func (q *request) mayFail(why serve.Reason) bool {
 		return q.process(q.proc).closing
 	case why == serve.Gone:
 		return q.row(keys.Decommission(q.proc.Actor.Name())).Rev != 0
-	case q.Verb == serve.VerbTail && (why == serve.NotOpen || !q.leaseless()):
-		return why == serve.NotOpen && !q.mustLead(q.Stream, &q.view)
+	case q.Verb == serve.VerbTail && why == serve.NotOpen:
+		return !q.mustLead(q.Stream, &q.view)
 	case why == serve.Busy: // Each settler is at work on another chain.
-		return q.leaseless() && len(q.process(q.proc).waiting) >= 4
+		return len(q.process(q.proc).waiting) >= 4
 	case why == serve.Held:
-		return q.leaseless() && q.mayBeHeld() || q.ever(keys.StreamLease(q.Stream), func(val string) bool { return val != "" && !q.holds(val) })
+		return q.mayBeHeld()
 	case why == serve.Undecided: // A teardown or a decommission may take rows from under a settlement.
 		return q.metFailure() || q.deletedEmpty || q.sim.Count.RequestsOf(sim.AskDelete)+q.sim.Count.RequestsOf(sim.AskDecommission) > 0 || q.metDamage()
 	case why == serve.Damaged && q.waitsForStream(q.Stream):
@@ -229,7 +216,7 @@ func (q *request) mustLead(stream uint64, v *view) bool {
 	if v.lead.opened == nil || q.stream(stream).IsDeleted() || q.process(q.proc).lead(stream).releasedAt > v.lead.opened.began {
 		return false
 	}
-	return (q.row(keys.StreamLease(stream)).Rev == v.lead.lease || q.mustHaveClaim(stream, v)) && !v.lead.opened.mayHaveAbandoned()
+	return q.mustHaveClaim(stream, v) && !v.lead.opened.mayHaveAbandoned()
 }
 
 // mayHaveAbandoned reports whether the star had a cause to give up all its streams since the

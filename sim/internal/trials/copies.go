@@ -18,7 +18,7 @@ func (t *trial) copies() {
 	if key == "" {
 		return
 	}
-	old, rewritten := t.oldFormat(), false
+	rewritten := false
 	for range rechecks {
 		if chunks != nil && t.oneIn(8) {
 			t.note("the slot is rewritten")
@@ -42,7 +42,7 @@ func (t *trial) copies() {
 		if rewritten && bad != nil {
 			bad, want = nil, nil
 		}
-		if v != core.Done && !t.unheard || old || readOnly {
+		if v != core.Done && !t.unheard || readOnly {
 			want = was.Bad
 		}
 		switch {

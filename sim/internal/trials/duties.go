@@ -50,7 +50,7 @@ func (t *trial) meet() {
 	t.dropWork(queue)
 	t.arm(queue, &p)
 	t.harm(p.Key, p.Stores, p.Chunks)
-	old, trimmed := t.oldFormat(), queue == keys.GC && t.oneIn(4)
+	trimmed := queue == keys.GC && t.oneIn(4)
 	if trimmed {
 		t.note("all its records are trimmed")
 		t.put(keys.Trim(t.stream), format.EncodeNumber(p.End))
@@ -60,14 +60,14 @@ func (t *trial) meet() {
 	case keys.GC:
 		seen = !trimmed && t.damageOf(&p, "", false).Ranges != nil
 	case keys.Orphan: // It leaves an absent object to whoever reads it.
-		seen = seen && !old && t.home().Served(p.Key) != nil
+		seen = seen && t.home().Served(p.Key) != nil
 	default:
 	}
 	t.failAt = t.random.IntN(30)
 	t.audit(queue, 4)
 	recorded := t.row(keys.DamagedRecords(t.stream, p.First)).Rev != 0
 	seen = seen && !t.isReplaced(&p)
-	if t.home().Lookup(p.Key) == nil || seen && !recorded && (!old || !t.hasMarker(queue)) || trimmed && t.hasMarker(queue) {
+	if t.home().Lookup(p.Key) == nil || seen && !recorded || trimmed && t.hasMarker(queue) {
 		t.wrong(fmt.Sprintf("the %s duty has met %s; recorded: %t, marker: %t", queue, p.Key, recorded, t.hasMarker(queue)))
 	}
 }
@@ -162,7 +162,7 @@ func keptRecords(places []checks.Place) (kept []format.Records) {
 // trim holds that a trim-check deletes the rewritten slots behind batches that wait for a lost slot,
 // after a grace, and no slot that is owed.
 func (t *trial) trim() {
-	c, old := t.addChain(), t.oldFormat()
+	c := t.addChain()
 	shard := keys.ShardOfChain(c.Star, c.Epoch, t.env.Dials.Shards)
 	states := []string{"held"} // one batch for each slot
 	for range 1 + t.random.IntN(5) {
@@ -201,7 +201,7 @@ func (t *trial) trim() {
 	t.failAt = t.random.IntN(60)
 	t.audit(keys.TrimCheck, 12)
 
-	passes := !old
+	passes := true
 	for i, state := range states {
 		key := keys.Slot(c.Star, c.Epoch, uint64(i))
 		exists := slices.ContainsFunc(c.Const.Stores, func(s core.Store) bool { return t.world.Bucket(s).Lookup(key) != nil })

@@ -16,13 +16,13 @@ const rechecks = 3
 
 // records holds that a row of damage/records names exactly the records without an intact copy.
 func (t *trial) records() {
-	p, old := t.place(), t.oldFormat()
+	p := t.place()
 	key, chunks := keys.DamagedRecords(t.stream, p.First), p.Chunks
 	if !p.InSlot() { // Damage of dead chunks is no finding.
 		chunks = checks.FooterOf(t.home().Lookup(p.Key)).Chunks()
 	}
 	t.retireSome(p.Stores)
-	if !old && t.oneIn(8) {
+	if t.oneIn(8) {
 		t.note("the loss of an earlier revision was accepted")
 		t.put(key, format.DamagedRecords{Object: "data/earlier", Ranges: []format.Records{p.Records}, Accepted: true}.Encode())
 	}
@@ -52,7 +52,7 @@ func (t *trial) records() {
 		if want.Since == 0 && want.Ranges != nil {
 			want.Since = check.Found.Since
 		}
-		if v != core.Done && !t.unheard || old || suspect.ReadOnly {
+		if v != core.Done && !t.unheard || suspect.ReadOnly {
 			wantRow = before
 		} else if want.Ranges != nil {
 			wantRow = want.Encode()

@@ -74,8 +74,6 @@ func (t *trial) dropRows(prefix string) {
 	}
 }
 
-func (t *trial) setFormat(v format.Version) { t.apply(core.Txn(checks.PutFormat(t.sim, v))) }
-
 // tighten gives some trials the shortest pages, other widths, long footers, or a watermark inside a chunk.
 func (t *trial) tighten() {
 	d := &t.env.Dials
@@ -97,16 +95,6 @@ func (t *trial) tighten() {
 		t.put(keys.Trim(t.stream), format.EncodeNumber(watermark))
 		t.places = checks.PlacesOf(t.world, &t.env.Stores, t.stream)
 	}
-}
-
-// oldFormat gives some copies a format without rows of damage/, and reports whether it has.
-func (t *trial) oldFormat() bool {
-	if !t.oneIn(8) {
-		return false
-	}
-	t.note("format 2")
-	t.setFormat(format.Format2)
-	return true
 }
 
 // place draws a place, rather one with many chunks.

@@ -120,7 +120,6 @@ func (all *Trials) round(id uint64, c *world.Change) {
 		t.env = core.Env{Dials: s.Dials, Stores: s.Stores, Process: "trial", Generation: 1}
 		t.world.Meta.Grant(t.env.Process, s.Now()+d.SessionTTL)
 		t.dropRows("damage/")
-		t.setFormat(format.Format3)
 		t.tighten()
 		end := s.BeginTrial()
 		try(t)

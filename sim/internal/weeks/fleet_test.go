@@ -11,7 +11,6 @@ import (
 	"nova/core/duty"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/core/plan"
 	"nova/core/serve"
 	"nova/internal/shipped"
 	"nova/internal/testkit/loads"
@@ -47,7 +46,6 @@ func runFleet(t *testing.T, load *loads.Load, shards int) loads.Cost {
 	f.cluster.meter = f.meter
 	err := simulate(&d, load.For, func(s *sim.Sim) {
 		f.sim, s.Laws = s, f
-		s.Intervene(plan.EnableNotices())
 		f.startProcesses()
 		f.judge = loads.NewJudge(load, f.auditor.Env.Dials)
 		f.every(d.PollEvery, func() { f.judge.Sample(s.World, s.Now()) })

@@ -16,7 +16,6 @@ import (
 	"nova/core/duty"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/core/plan"
 	"nova/core/serve"
 	"nova/faults"
 	"nova/internal/shipped"
@@ -88,7 +87,6 @@ type activeStream struct {
 
 func (c *cluster) start(s *sim.Sim) {
 	c.sim, s.Laws = s, c.meter
-	s.Intervene(plan.EnableNotices())
 	star := &serve.Star{Name: "star"}
 	c.star = c.spawn("star", star.Step)
 	c.spawn("auditor", new(duty.Auditor).Step)

@@ -10,32 +10,27 @@ import (
 	"nova/prod/exec"
 )
 
-// clusterState is the cluster's row as it was read. Revision 0: it is not known.
-type clusterState struct {
-	core.Version
-	logs bool // the cluster is in format 2 or later
-}
-
-func (g *Gate) knownCluster() clusterState {
+// knownCluster returns the version of the cluster's row as it was read. Revision 0: it is not known.
+func (g *Gate) knownCluster() core.Version {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.cluster
 }
 
 // readCluster reads the cluster's row again. It returns revision 0 if that fails.
-func (g *Gate) readCluster(ctx context.Context, d *exec.Driver) clusterState {
+func (g *Gate) readCluster(ctx context.Context, d *exec.Driver) core.Version {
 	reply := d.Do(ctx, core.Get(keys.ClusterKey))
 	m, err := format.DecodeMembership(reply.Val)
 	if reply.Outcome == core.Absent || err == nil && m.ID != g.ClusterID {
 		g.refuse(ErrReplaced)
-		return clusterState{}
+		return core.Version{}
 	}
 	if err != nil || reply.Rev != g.knownCluster().Rev && !g.isOwnGeneration(ctx, d) {
-		return clusterState{}
+		return core.Version{}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.cluster = clusterState{reply.Row(keys.ClusterKey).Version, g.cluster.logs || m.Format() >= format.Format2}
+	g.cluster = reply.Row(keys.ClusterKey).Version
 	return g.cluster
 }
 
@@ -60,15 +55,10 @@ func (g *Gate) isOwnGeneration(ctx context.Context, d *exec.Driver) bool {
 }
 
 // commitChange sends a transaction that the change log needs, and has it compare the cluster's row.
-// So it cannot miss the switch to format 2, nor land in an emptied prefix, from where the log would
-// take it for the cluster's. In format 1 it gets no copies and no stamp, which the older release
-// would report as foreign rows.
+// So it cannot land in an emptied prefix, from where the log would take it for the cluster's.
 func (g *Gate) commitChange(ctx context.Context, op core.Op, send func(core.Op) core.Reply) core.Reply {
 	cluster := g.knownCluster()
 	commit := func(op core.Op) core.Reply {
-		if !cluster.logs {
-			return send(op)
-		}
 		if outcome := g.awaitTerm(ctx); outcome != core.OK { // Session.Txn waits too, but there it counts as the metastore's latency.
 			return core.Reply{Outcome: outcome}
 		}
@@ -82,12 +72,12 @@ func (g *Gate) commitChange(ctx context.Context, op core.Op, send func(core.Op) 
 		return commit(op)
 	}
 	for cluster.Rev != 0 {
-		tried := cluster.Version
+		tried := cluster
 		reply := commit(core.Txn(append(slices.Clip(op.Txn), core.If(tried))...))
 		if reply.Outcome == core.Conflict {
 			cluster = g.readCluster(ctx, g.driver)
 		}
-		if cluster.Version == tried { // Any conflict is on the machine's own rows.
+		if cluster == tried { // Any conflict is on the machine's own rows.
 			return reply
 		}
 	}

@@ -2,7 +2,6 @@ package gate
 
 import (
 	"context"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -24,13 +23,8 @@ type floor struct {
 
 // currentFloor says on the strength of which rows an object may be deleted.
 func (g *Gate) currentFloor(ctx context.Context) core.Floor {
-	if !g.knownCluster().logs {
-		switch cluster := g.readCluster(ctx, g.driver); {
-		case cluster.Rev == 0:
-			return core.Floor{}
-		case !cluster.logs: // The machine's row is older than any backup will be.
-			return core.Floor{Rev: math.MaxInt64}
-		}
+	if g.knownCluster().Rev == 0 && g.readCluster(ctx, g.driver).Rev == 0 {
+		return core.Floor{}
 	}
 	list := g.list(ctx)
 	return list.FloorOf(g.Env.Generation, &g.Env.Dials)

@@ -82,7 +82,7 @@ type Gate struct {
 	lease      backup.ReadLease
 	chains     map[string][2]uint64 // the newest epochs of the stars whose lease is announced
 	floor      floor
-	cluster    clusterState
+	cluster    core.Version
 }
 
 // state says what may be sent to etcd.

@@ -30,22 +30,20 @@ type rig struct {
 
 func wallClock() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 
-func clusterRow(v format.Version) string {
+func clusterRow() string {
 	m := format.Membership{Cluster: format.Cluster{ID: "id"}, Stores: []core.Store{"a", "b"}}
 	m.Agreement = format.AgreementOf(new(core.SpecDials()))
-	if v > format.Format1 {
-		m.Upgrade.To = v
-	}
+	m.Upgrade.To = format.Newest()
 	return m.Encode()
 }
 
 // withGate runs a test in fake time. before may prepare the stores.
-func withGate(t *testing.T, v format.Version, before, test func(*rig)) {
+func withGate(t *testing.T, before, test func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{T: t, etcd: &etcd{rows: map[string]core.Row{}}}
 		r.etcd.connection.Store(1)
 		r.buckets = [2]*bucket{{objects: map[string]string{}}, {objects: map[string]string{}}}
-		r.write(core.Put(keys.ClusterKey, clusterRow(v)), core.Put(keys.GenerationKey, format.EncodeGeneration(1, v)))
+		r.write(core.Put(keys.ClusterKey, clusterRow()), core.Put(keys.GenerationKey, format.EncodeGeneration(1, format.Newest())))
 		if before != nil {
 			before(r)
 		}
@@ -135,7 +133,7 @@ func unavailable(b *bucket) *atomic.Bool   { return &b.unavailable }
 func refusesWrites(b *bucket) *atomic.Bool { return &b.refusesWrites }
 
 func TestEveryAcknowledgedChangeIsInTheLog(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		r.buckets[0].unavailable.Store(true) // One bucket is enough.
 		var all sync.WaitGroup
 		for i := range 50 {
@@ -152,7 +150,7 @@ func TestEveryAcknowledgedChangeIsInTheLog(t *testing.T) {
 }
 
 func TestALoggedRowIsReadWithoutAFlush(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		r.change("logged", core.OK)
 		r.setAll(refusesWrites, true)
 		r.change("unlogged", core.Unknown) // So any further flush fails.
@@ -161,7 +159,7 @@ func TestALoggedRowIsReadWithoutAFlush(t *testing.T) {
 }
 
 func TestNothingIsWrittenBeforeTheFirstCheck(t *testing.T) {
-	withGate(t, format.Format2, func(r *rig) { r.setAll(unavailable, true) }, func(r *rig) {
+	withGate(t, func(r *rig) { r.setAll(unavailable, true) }, func(r *rig) {
 		r.expectErr(errUnchecked)
 		r.expect(core.Get(keys.GenerationKey), core.OK)
 		if r.expect(core.Txn(core.Put("other", "")), core.Unknown); r.has("other") {
@@ -175,7 +173,7 @@ func TestNothingIsWrittenBeforeTheFirstCheck(t *testing.T) {
 
 func TestAReconnectionDropsMachinesAndChecksAgain(t *testing.T) {
 	for _, setBack := range []bool{false, true} {
-		withGate(t, format.Format2, nil, func(r *rig) {
+		withGate(t, nil, func(r *rig) {
 			machine, done := r.ForMachine(r.Context())
 			defer done()
 			old := r.etcd.snapshot()
@@ -204,7 +202,7 @@ func TestAReconnectionDropsMachinesAndChecksAgain(t *testing.T) {
 
 // A snapshot that lacks no logged change is accepted, and gives its later revisions out again.
 func TestAChangeAtARepeatedRevisionIsLogged(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		r.write(core.Put(keys.Basin("old"), ""))
 		old, rev := r.etcd.snapshot(), r.etcd.rev
 		for range 10 {
@@ -225,7 +223,7 @@ func TestAChangeAtARepeatedRevisionIsLogged(t *testing.T) {
 }
 
 func TestALaterGenerationEndsTheProcess(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		r.buckets[1].put(keys.GenerationObject(2), "")
 		time.Sleep(duration(r.Env.Dials.Confirm) + time.Second)
 		r.expectErr(ErrSuperseded)
@@ -239,12 +237,12 @@ func TestALaterGenerationEndsTheProcess(t *testing.T) {
 }
 
 func TestAMetastoreOfAnEarlierGenerationEndsTheProcess(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
-		r.write(core.Put(keys.GenerationKey, format.EncodeGeneration(2, format.Format2)))
+	withGate(t, nil, func(r *rig) {
+		r.write(core.Put(keys.GenerationKey, format.EncodeGeneration(2, format.Newest())))
 		restored := r.config()
 		restored.Env.Generation = 2
 		r.must(r.open(restored))
-		r.write(core.Put(keys.GenerationKey, format.EncodeGeneration(1, format.Format2)))
+		r.write(core.Put(keys.GenerationKey, format.EncodeGeneration(1, format.Newest())))
 		r.etcd.connection.Add(1)
 		r.driver.Do(r.Context(), core.Get("other"))
 		synctest.Wait()
@@ -254,10 +252,10 @@ func TestAMetastoreOfAnEarlierGenerationEndsTheProcess(t *testing.T) {
 
 func TestAChangeComparesTheClustersRow(t *testing.T) {
 	restored := []core.Write{
-		core.Put(keys.ClusterKey, clusterRow(format.Format2)), core.Put(keys.GenerationKey, format.EncodeGeneration(2, format.Format2)),
+		core.Put(keys.ClusterKey, clusterRow()), core.Put(keys.GenerationKey, format.EncodeGeneration(2, format.Newest())),
 	}
 	for want, writes := range map[error][]core.Write{ErrReplaced: {core.Del(keys.ClusterKey)}, ErrSuperseded: restored} {
-		withGate(t, format.Format2, nil, func(r *rig) {
+		withGate(t, nil, func(r *rig) {
 			r.write(writes...)
 			if r.change("b", core.Unknown); r.has(keys.Basin("b")) {
 				r.Error("the change has landed")
@@ -272,7 +270,7 @@ func TestAnEmptiedPrefixDeletesNoStreamOfAStar(t *testing.T) {
 	for _, op := range []core.Op{
 		core.Get(keys.Stream(1)), core.Scan("name/", "name0", 1), core.Get(keys.Basin("b")), core.Get(keys.Token("t")), core.Scan(from, end, 1),
 	} {
-		withGate(t, format.Format2, nil, func(r *rig) {
+		withGate(t, nil, func(r *rig) {
 			star, err := r.newDriver(false, func(o *exec.Options) { o.Interceptor = r.ForStar() })
 			r.must(err)
 			defer star.Close()
@@ -286,7 +284,7 @@ func TestAnEmptiedPrefixDeletesNoStreamOfAStar(t *testing.T) {
 }
 
 func TestTheFloorCoversTheUndoWindow(t *testing.T) {
-	withGate(t, format.Format2, func(r *rig) {
+	withGate(t, func(r *rig) {
 		for rev := range int64(5) { // Half a window apart, so the third newest begins the window.
 			b := keys.Backup{Generation: 1, Rev: 1 + rev, Began: wallClock() - core.Ms(4-rev)*core.SpecDials().ReadGrace/2}
 			r.buckets[0].objects[b.Manifest()] = ""
@@ -299,15 +297,11 @@ func TestTheFloorCoversTheUndoWindow(t *testing.T) {
 	})
 }
 
-func TestTheLogAndTheFloorBeginWithFormat2(t *testing.T) {
-	withGate(t, format.Format1, nil, func(r *rig) {
+func TestNothingIsDeletedBeforeTheFirstBackup(t *testing.T) {
+	withGate(t, nil, func(r *rig) {
 		floor := func() string { return r.driver.Do(r.Context(), core.Take(core.FloorQueue)).Val }
-		if r.change("b", core.OK); r.has(keys.StampKey) || floor() != fmt.Sprint(int64(math.MaxInt64)) {
-			r.Errorf("in format 1: stamp %v, floor %s", r.has(keys.StampKey), floor())
-		}
-		r.write(core.Put(keys.ClusterKey, clusterRow(format.Format2)))
 		if r.change("c", core.OK); !r.has(keys.StampKey) || floor() != "0" {
-			r.Errorf("in format 2, without a backup: stamp %v, floor %s", r.has(keys.StampKey), floor())
+			r.Errorf("without a backup: stamp %v, floor %s", r.has(keys.StampKey), floor())
 		}
 		r.expect(core.Txn(core.IfMissing(keys.Basin("c")), core.Put(keys.Basin("c"), "")), core.Conflict)
 		_, missing := r.Backups(r.Context())
@@ -319,7 +313,7 @@ func TestTheLogAndTheFloorBeginWithFormat2(t *testing.T) {
 }
 
 func TestStoreWritesEndWithTheConfirmation(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		var sent []core.Ms
 		create := func() core.Outcome {
 			op := core.Create(core.Obj{Store: "a", Key: "k"}, core.LiteralBody("x"), math.MaxInt64)
@@ -342,7 +336,7 @@ func TestStoreWritesEndWithTheConfirmation(t *testing.T) {
 // A reply that comes after the confirmation has run out counts once the generation is confirmed again.
 // The store that gave the last confirmation is asked first.
 func TestALateReplyWaitsForTheNextConfirmation(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		head := core.Get(keys.ChainHead("s", 1))
 		for round, answering := range []int{1, 1, 0, 0} {
 			r.setAll(unavailable, true)

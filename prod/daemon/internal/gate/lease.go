@@ -79,7 +79,7 @@ func (g *Gate) renewLease(at backup.Instant, everywhere bool) bool {
 func (g *Gate) AnnounceLease(star string, epoch uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if epoch == 0 || g.flushes.closed || !g.cluster.logs {
+	if epoch == 0 || g.flushes.closed || g.cluster.Rev == 0 {
 		return
 	}
 	g.chains[star] = [2]uint64{epoch, g.chains[star][0]}

@@ -11,7 +11,6 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
-	"nova/core/format"
 	"nova/core/keys"
 )
 
@@ -37,7 +36,7 @@ func (r *rig) leases() []string {
 }
 
 func TestAHeadIsTrustedOnlyWithinTheUsualLease(t *testing.T) {
-	withGate(t, format.Newest(), nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		r.loseBuckets()
 		time.Sleep(80 * time.Second)
 		r.expect(readHead, core.Absent)
@@ -48,7 +47,7 @@ func TestAHeadIsTrustedOnlyWithinTheUsualLease(t *testing.T) {
 }
 
 func TestTheShortLeaseIsRenewedOnDemand(t *testing.T) {
-	withGate(t, format.Newest(), nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		r.ShortenLease()
 		time.Sleep(10 * time.Second)
 		r.expect(readHead, core.Absent)
@@ -70,7 +69,7 @@ func TestTheShortLeaseEndsWithTheGeneration(t *testing.T) {
 		"a list of slots": func(r *rig) { r.expect(listSlots, core.Unknown) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			withGate(t, format.Newest(), nil, func(r *rig) {
+			withGate(t, nil, func(r *rig) {
 				r.ShortenLease()
 				for _, b := range r.buckets {
 					b.put(keys.GenerationObject(2), "")
@@ -84,7 +83,7 @@ func TestTheShortLeaseEndsWithTheGeneration(t *testing.T) {
 }
 
 func TestLeasesAreAnnouncedPrunedAndGivenUp(t *testing.T) {
-	withGate(t, format.Newest(), nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		const replaceable = backup.ReplaceableName + "-standard"
 		r.AnnounceLease(replaceable, 1)
 		var want []string
@@ -103,7 +102,7 @@ func TestLeasesAreAnnouncedPrunedAndGivenUp(t *testing.T) {
 }
 
 func TestTheNewestLeaseIsAnnouncedAfterAnOutage(t *testing.T) {
-	withGate(t, format.Newest(), nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		refuseWrites := func(refuse bool) {
 			for _, b := range r.buckets {
 				b.refusesWrites.Store(refuse)
@@ -128,7 +127,7 @@ func (r *rig) delayListings(by time.Duration) {
 }
 
 func TestSlowListingsOverlapToKeepTheShortLease(t *testing.T) {
-	withGate(t, format.Newest(), nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		r.ShortenLease()
 		r.delayListings(2500 * time.Millisecond)
 		var refused atomic.Int64
@@ -147,7 +146,7 @@ func TestSlowListingsOverlapToKeepTheShortLease(t *testing.T) {
 }
 
 func TestReadinessFollowsTheShortLeaseAndCostsNoListing(t *testing.T) {
-	withGate(t, format.Newest(), nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		r.ShortenLease()
 		expect := func(want bool) {
 			r.Helper()

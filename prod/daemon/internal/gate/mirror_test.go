@@ -42,7 +42,7 @@ func (f *followed) Follow(ctx context.Context, after int64, from, end string, ch
 }
 
 func TestABusyProcessLogsEverythingWithoutScans(t *testing.T) {
-	withGate(t, format.Format2, nil, func(first *rig) {
+	withGate(t, nil, func(first *rig) {
 		r, source := &rig{T: first.T, etcd: first.etcd, buckets: first.buckets}, &followed{etcd: first.etcd}
 		c := r.config()
 		c.Meta = source
@@ -75,7 +75,7 @@ func TestABusyProcessLogsEverythingWithoutScans(t *testing.T) {
 }
 
 func TestTheBoundOnPUTsCoversTheLog(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		const seconds = 10
 		r.BoundFlushes(20)
 		var changes sync.WaitGroup
@@ -99,8 +99,8 @@ func TestTheBoundOnPUTsCoversTheLog(t *testing.T) {
 }
 
 func TestAFlushDoesNotCountInAnotherCluster(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
-		other, err := format.DecodeMembership(clusterRow(format.Format2))
+	withGate(t, nil, func(r *rig) {
+		other, err := format.DecodeMembership(clusterRow())
 		r.must(err)
 		other.ID = "other"
 		reply := r.Perform(r.Context(), core.Txn(core.Put(keys.Basin("b"), "")), func(op core.Op) core.Reply {

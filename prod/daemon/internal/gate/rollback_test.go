@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/exec"
 )
@@ -41,7 +40,7 @@ func (b *stalledLog) land() {
 func TestALogObjectLandsAfterARollback(t *testing.T) {
 	for _, c := range []struct{ restarts, landsFirst bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			withGate(t, format.Format2, nil, func(r *rig) {
+			withGate(t, nil, func(r *rig) {
 				store := &stalledLog{bucket: r.buckets[0], inTransit: bucket{objects: map[string]string{}}}
 				start := func() *rig {
 					p := &rig{T: r.T, etcd: r.etcd, buckets: r.buckets}

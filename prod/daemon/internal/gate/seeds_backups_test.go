@@ -2,26 +2,13 @@ package gate
 
 import (
 	"fmt"
-	"math"
 	"strings"
 	"time"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/steptest"
 )
-
-// upgrade ends format 1, in which nothing is logged.
-func (s *seed) upgrade() {
-	if e := s.processes[0].link.to; s.logsFrom == math.MaxInt64 {
-		if e.rows[keys.StampKey].Rev != 0 {
-			s.Error("a change has left a stamp in format 1")
-		}
-		s.write(e, core.Put(keys.ClusterKey, clusterRow(format.Newest())))
-		s.logsFrom = e.rev
-	}
-}
 
 // backUp writes only a manifest. A check would read the rest if its metastore were older.
 func (s *seed) backUp() {
@@ -50,7 +37,7 @@ func (s *seed) floor() (rev int64) {
 
 // askFloor requires that nothing may be deleted that a kept backup needs, and that the floor follows the backups.
 func (s *seed) askFloor() {
-	began, logs := time.Now(), s.logsFrom != math.MaxInt64
+	began := time.Now()
 	s.request(s.pick(), core.Take(core.FloorQueue), func(reply core.Reply) {
 		got, _ := core.DecodeFloor(reply.Val)
 		least, most := s.floor(), s.floor()
@@ -60,7 +47,7 @@ func (s *seed) askFloor() {
 		if s.mayFail(began) || began.Sub(s.backedUp) < 13*time.Second {
 			least = 0
 		}
-		if got.Rev < least || logs && got.Rev > most {
+		if got.Rev < least || got.Rev > most {
 			s.Errorf("the floor is %d with the backups %v", got.Rev, s.backups)
 		}
 	})

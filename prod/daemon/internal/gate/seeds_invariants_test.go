@@ -15,9 +15,6 @@ import (
 )
 
 func (s *seed) show(key string) {
-	if s.processes[0].link.to.rows[key].Rev < s.logsFrom {
-		return
-	}
 	s.shown = append(s.shown, key)
 	s.checkLog()
 }

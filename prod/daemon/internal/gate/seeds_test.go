@@ -39,11 +39,9 @@ func TestSeedsOfTheGate(t *testing.T) {
 		c.Step("back up", 2, s.backUp)
 		c.Step("announce a lease", 1, s.announce)
 		c.Step("ask who runs", 1, s.askWhoRuns)
-		c.Step("upgrade", 1, s.upgrade)
 		s.addDisaster()
 		steptest.NewWatch(c, &s.processes, "link", "Driver", "Config").CheckWaiters(s.wakeWaiters)
 		c.Run(s.checkInvariants)
-		c.Locked(s.upgrade)
 		s.checkAtRest()
 		s.compareWithANewGate()
 	}))
@@ -74,8 +72,7 @@ type seed struct {
 	shown    []string        // those that a machine has seen
 	restored map[string]bool // the keys that a restore would have; nil after a write to the log
 
-	logsFrom int64 // the revision that has ended format 1
-	dropped  bool  // the metastore's tables
+	dropped  bool // the metastore's tables
 	backups  []keys.Backup
 	backedUp time.Time
 	chains   map[string]*process // by the prefix of their leases
@@ -117,10 +114,7 @@ func newSeed(c *steptest.Case, coverage *steptest.Coverage, log *slog.Logger) *s
 		env.Stores.ByClass[class] = append(env.Stores.ByClass[class], name)
 	}
 	e, v := &etcd{rows: map[string]core.Row{}}, format.Newest()
-	if s.disaster == noDisaster && steptest.Pick(c, "format 1", false, true) {
-		v, s.logsFrom = format.Format1, math.MaxInt64
-	}
-	s.write(e, core.Put(keys.ClusterKey, clusterRow(v)), core.Put(keys.GenerationKey, format.EncodeGeneration(1, v)))
+	s.write(e, core.Put(keys.ClusterKey, clusterRow()), core.Put(keys.GenerationKey, format.EncodeGeneration(1, v)))
 	c.Locked(func() {
 		for range steptest.Pick(c, "processes", 1, 2, 2, 3) {
 			s.processes = append(s.processes, s.start(e))
@@ -216,7 +210,7 @@ func (s *seed) addDisaster() {
 			}
 			switch steptest.Pick(s.Case, "leaves", "no rows", "another cluster", "no tables") {
 			case "another cluster":
-				other, _ := format.DecodeMembership(clusterRow(format.Newest())) // It was just encoded.
+				other, _ := format.DecodeMembership(clusterRow()) // It was just encoded.
 				other.ID = "other"
 				all = append(all, core.Put(keys.ClusterKey, other.Encode()))
 			case "no tables":
@@ -228,7 +222,7 @@ func (s *seed) addDisaster() {
 				b.put(keys.GenerationObject(2), "")
 			}
 			if v := format.Newest(); steptest.Pick(s.Case, "in place", false, false, true) {
-				s.write(s.pick().link.to, core.Put(keys.ClusterKey, clusterRow(v)), core.Put(keys.GenerationKey, format.EncodeGeneration(2, v)))
+				s.write(s.pick().link.to, core.Put(keys.ClusterKey, clusterRow()), core.Put(keys.GenerationKey, format.EncodeGeneration(2, v)))
 			}
 		}
 		snapshot = nil

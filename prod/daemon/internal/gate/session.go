@@ -42,7 +42,7 @@ func (g *Gate) dropMachines(cause error) {
 	for cancel := range g.machines {
 		(*cancel)(cause)
 	}
-	g.rules, g.cluster, g.term = backup.Gate{}, clusterState{}, term{}
+	g.rules, g.cluster, g.term = backup.Gate{}, core.Version{}, term{}
 	g.wake()
 }
 

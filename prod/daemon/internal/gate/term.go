@@ -33,7 +33,7 @@ type attempt struct {
 // BeginTerm starts to take the term that the process needs for its first change. A star calls it,
 // so that this overlaps its wait for the registration of its predecessor.
 func (g *Gate) BeginTerm() {
-	if g.knownCluster().logs {
+	if g.knownCluster().Rev != 0 {
 		g.attemptTerm()
 	}
 }

@@ -86,7 +86,7 @@ func TestOnlyOneOfTwoCopiesAcknowledges(t *testing.T) {
 	tier.Long(t)
 	wins := map[string]int{}
 	for seed := range uint64(400) {
-		withGate(t, format.Format2, nil, func(r *rig) {
+		withGate(t, nil, func(r *rig) {
 			draw := upTo(seed)
 			delay := func() time.Duration { return draw(time.Millisecond << (seed % 8)) }
 			var mu sync.Mutex
@@ -144,7 +144,7 @@ func TestOnlyOneOfTwoCopiesAcknowledges(t *testing.T) {
 }
 
 func TestProcessesOfOneEtcdShareItsTerms(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		draw := upTo(1)
 		var all sync.WaitGroup
 		for i := range 20 {
@@ -172,7 +172,7 @@ func TestProcessesOfOneEtcdShareItsTerms(t *testing.T) {
 }
 
 func TestAChangeWaitsForNoListing(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		const changes, oneWay = 100, 15 * time.Millisecond
 		var lists atomic.Int64
 		p, err := r.process(r.etcd, func() time.Duration { return oneWay }, &lists)
@@ -205,7 +205,7 @@ func (b stalledLists) Do(ctx context.Context, op core.Op, body *exec.Body) (core
 }
 
 func TestAChangeNeedsARecentListing(t *testing.T) {
-	withGate(t, format.Format2, nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		var until atomic.Int64
 		p := &rig{T: r.T, etcd: r.etcd, buckets: r.buckets}
 		c := p.config()
@@ -226,7 +226,7 @@ func TestAChangeNeedsARecentListing(t *testing.T) {
 
 // Checks that overlap may both have listed an object that a later term has replaced. One that begins after them has not.
 func TestOnlyALaterCheckReportsTheObjectOfATerm(t *testing.T) {
-	withGate(t, format.Newest(), nil, func(r *rig) {
+	withGate(t, nil, func(r *rig) {
 		var reports damageLog
 		p, c := &rig{T: r.T}, r.config()
 		c.Log = slog.New(slog.NewTextHandler(&reports, nil))

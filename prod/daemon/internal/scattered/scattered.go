@@ -61,7 +61,7 @@ type read struct{ stream, from uint64 }
 // Read notes the plan of a read.
 func (s *Streams) Read(stream uint64, extents []serve.Extent) {
 	slots := s.inSlots(extents)
-	if s.Dials.SpreadSlots == 0 || len(slots) < max(s.Dials.SpreadSlots/checkPart, 2) {
+	if len(slots) < max(s.Dials.SpreadSlots/checkPart, 2) {
 		return
 	}
 	s.mu.Lock()

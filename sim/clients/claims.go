@@ -6,33 +6,9 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	coreplan "nova/core/plan"
 	"nova/core/serve"
 	"nova/sim"
 )
-
-// switchSometimes ends the use of leases, as the switch to format 2 does: mostly before the first
-// stream, and else while stars serve.
-func (w *Workload) switchSometimes(s *sim.Sim) bool {
-	if _, done := s.World.Meta.Lookup(keys.Notices); done || s.Options.Leases {
-		return false
-	}
-	odds := 64
-	if w.serial == 0 {
-		odds = 2
-	}
-	if !s.Tape().Chance(1, odds) {
-		return false
-	}
-	s.CountRequest(sim.AskSwitch)
-	enableNotices(s)
-	return true
-}
-
-func enableNotices(s *sim.Sim) {
-	s.TellRequest(&sim.Request{Kind: sim.AskSwitch.String()})
-	s.Intervene(coreplan.EnableNotices())
-}
 
 // suspectedEpoch draws whether a host takes the star of a stream for dead, mostly by mistake. It
 // returns the epoch to take over, or 0.
@@ -59,7 +35,7 @@ func drawTogether(s *sim.Sim) uint64 {
 
 // leaderOfCreate gives two in three creates the last chain of some star, which may have ended.
 func (w *Workload) leaderOfCreate(s *sim.Sim) serve.Leader {
-	if _, leaseless := s.World.Meta.Lookup(keys.Notices); !leaseless || !s.Options.LedCreates || w.serial%3 == 0 || len(w.stars) == 0 {
+	if !s.Options.LedCreates || w.serial%3 == 0 || len(w.stars) == 0 {
 		return serve.Leader{}
 	}
 	a := w.stars[w.serial/3%uint64(len(w.stars))]
