@@ -9,11 +9,11 @@ import (
 type Space struct {
 	InUse int64 // bytes of rows and of history that is not compacted; 0: unknown
 	Quota int64 // bytes at which the metastore refuses puts
-	// MostRows is how many rows fit into the memory of a metastore that runs inside a server; 0: any number.
+	// MostRows is three times the span rows that may wait in a metastore that runs inside a server; 0: any number.
 	MostRows int64
 	// SpanRows is about how many span rows such a metastore had at its last count; 0: few, or unknown.
 	SpanRows int64
-	// Heap is the live heap of that server, as a percentage of its limit; 0: unknown.
+	// Heap is the live heap of that server, as a percentage of its limit; 0: unknown. No machine goes by it.
 	Heap int64
 }
 
@@ -30,9 +30,6 @@ const (
 	SlowRewrites  = 88 // rewrites wait for the compaction of what they have deleted
 	RefuseTrims   = 94 // and no stream is opened any more
 )
-
-// ShortOfMemory is the Space.Heap from which the garbage collector takes much of the processor.
-const ShortOfMemory = 65
 
 // Reaches reports whether at least this percentage of the quota is in use.
 func (s Space) Reaches(percent int64) bool { return s.Quota > 0 && s.InUse*100 >= s.Quota*percent }

@@ -40,6 +40,9 @@ var Aimable = [...]Kind{Pause, Slow, Late, LostReply, Refusal, Jump, DamagedRow}
 // everyWord begins the kind of an aim that strikes each time.
 const everyWord = "every-"
 
+// ErrNoBoundary is an ErrPlan for an aim at a boundary that this build lacks.
+var ErrNoBoundary = fmt.Errorf("%w", ErrPlan)
+
 // ParseAim reads an aim in one of these forms:
 //
 //	put-before-commit                                    a row of the crash table
@@ -60,7 +63,7 @@ func ParseAim(s string) (a Aim, err error) {
 	a.Boundary, a.Role = boundaries.IndexNamed(name)+1, role
 	switch {
 	case a.Boundary == 0:
-		return Aim{}, fmt.Errorf("%w: %q is no row of the crash table (%s) and no boundary (faults/boundaries/list.txt)", ErrPlan, name, strings.Join(rowNames(), ", "))
+		return Aim{}, fmt.Errorf("%w: %q is no row of the crash table (%s) and no boundary (faults/boundaries/list.txt)", ErrNoBoundary, name, strings.Join(rowNames(), ", "))
 	case hasRole && boundaries.CrashPointIndex(a.Boundary-1, role) < 0:
 		return Aim{}, fmt.Errorf("%w: no process with the role %q passes the boundary %s: the roles are %v", ErrPlan, role, name, boundaries.All()[a.Boundary-1].Roles)
 	case hasStrike && !a.parseStrike(strike):

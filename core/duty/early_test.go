@@ -137,7 +137,6 @@ func (s *surveyed) poll() (ripened []uint64, failed bool) {
 func (s *surveyed) survey() {
 	s.space.InUse = s.space.Quota / 100 * drawOne[int64](s.rt, "percent in use", 1, 10, 26, 49, 80)
 	s.space.SpanRows = s.space.MostRows / 12 * drawOne[int64](s.rt, "twelfths that are counted", 0, 1, 2, 4, 12)
-	s.space.Heap = drawOne[int64](s.rt, "percent of the heap", 0, 64, 65)
 	s.leastUsed = min(s.leastUsed, s.space.InUse)
 	ripened, failed := s.poll()
 	if failed {
@@ -227,9 +226,6 @@ func (s *surveyed) judge(ripened []uint64, grown bool) (err error) {
 		share = s.space.Quota / 64 / 200 * 200
 	}
 	stored, fitting := s.space.InUse/200, s.space.MostRows/3
-	if s.space.Heap >= 65 {
-		fitting /= 2
-	}
 	fillMemory := func(rows int64) bool { return s.space.MostRows > 0 && rows >= max(fitting, stored/4) }
 	left := sum(func(c chainCost) bool { return !hasRound(c) })
 	for _, c := range costs {

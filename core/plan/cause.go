@@ -7,7 +7,7 @@ type Cause string
 // The causes of rounds.
 const (
 	CauseQuota    Cause = "quota"    // span rows fill the metastore, or a deletion cannot wait in one that is half full
-	CauseMemory   Cause = "memory"   // span rows fill the memory of embedded etcd
+	CauseMemory   Cause = "memory"   // span rows would slow a takeover
 	CauseStaging  Cause = "staging"  // the slots of a chain fill the fetch cache
 	CauseBulk     Cause = "bulk"     // a waiting batch keeps many bytes of slots
 	CauseRestart  Cause = "restart"  // the chain has ended

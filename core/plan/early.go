@@ -43,15 +43,9 @@ func SpanBudget(s core.Space) int64 {
 }
 
 // RowBudget is how many span rows may wait for their age cap in a metastore with Space.MostRows: a third
-// of those, or a sixth while memory is short. It is more if that would be a small part of the metastore. Each rewrite
-// leaves a reap-check for two undo windows, so with a long window, more frequent rounds would add more rows than they free.
-func RowBudget(s core.Space) int64 {
-	share := int64(3)
-	if s.Heap >= core.ShortOfMemory {
-		share = 6
-	}
-	return max(s.MostRows/share, s.InUse/4/spanBytes)
-}
+// of those. It is more if that would be a small part of the metastore. Each rewrite leaves a reap-check for two undo
+// windows, so with a long window, more frequent rounds would add more rows than they free.
+func RowBudget(s core.Space) int64 { return max(s.MostRows/3, s.InUse/4/spanBytes) }
 
 // NeedsRowCount reports whether the metastore is large enough for Space.SpanRows to reach RowBudget.
 func NeedsRowCount(s core.Space) bool { return s.MostRows > 0 && s.InUse/spanBytes >= RowBudget(s) }

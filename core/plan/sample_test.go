@@ -32,7 +32,7 @@ func TestASampleIsSpreadEvenlyOverTheBytes(t *testing.T) {
 }
 
 func TestAReaderRipensOnlyASmallBatch(t *testing.T) {
-	for rate, most := range map[int]int64{0: 7500, 500: 7500, 2: 30} {
+	for rate, most := range map[int]int64{500: 7500, 2: 30} {
 		d := core.Dials{AbsorbRate: rate}
 		if !MayRipenForReader(&d, most) || MayRipenForReader(&d, most+1) {
 			t.Errorf("with an absorb rate of %d, the limit is not %d chunks", rate, most)

@@ -511,7 +511,6 @@ func TestSettleOverLostSlots(t *testing.T) {
 		t.Run(x.name, func(t *testing.T) {
 			w := newWorld(t, 1, "a", "b")
 			w.Dials.AbsorbEvery = 1 << 40
-			w.Dials.SlotsAhead = 1 // as for a settler that finds the cut published: it has kept no footer
 			c := newClient(w)
 			p := w.star("p1", "s1")
 			id := w.create("x")
@@ -523,15 +522,17 @@ func TestSettleOverLostSlots(t *testing.T) {
 			w.expire("p1")
 			w.DropDelayed()
 			// The cut is published; then harm is done to a slot below it.
-			w.Fault = func(q *proc, op *core.Op) machinetest.Fault {
+			var first, s protocol.Settlement
+			cutter, _ := w.StartJob("first", func(t core.Turn, e *core.Env) core.Verdict { return first.Step(t, e, "s1", 1, true) })
+			w.Until("the cut is published", func() bool {
 				h, _ := format.DecodeChainHead(w.Row(keys.ChainHead("s1", 1)).Val)
-				if h.State == format.ChainCut && x.harm != nil {
-					x.harm(w, [2]core.Obj{{Store: "a", Key: keys.Slot("s1", 1, 2)}, {Store: "b", Key: keys.Slot("s1", 1, 2)}})
-					x.harm = nil
-				}
-				return machinetest.NoFault
+				return h.State == format.ChainCut
+			})
+			cutter.Crash()
+			w.expire("first")
+			if x.harm != nil {
+				x.harm(w, [2]core.Obj{{Store: "a", Key: keys.Slot("s1", 1, 2)}, {Store: "b", Key: keys.Slot("s1", 1, 2)}})
 			}
-			var s protocol.Settlement
 			v := once(w, "settler", func(t core.Turn, e *core.Env) core.Verdict { return s.Step(t, e, "s1", 1, true) })
 			if v != x.want || (v == core.Broken) != (s.Why != "") {
 				t.Fatalf("%s, %q; want %s", v, s.Why, x.want)

@@ -91,6 +91,9 @@ func (s *Star) runClaims(root core.Turn, e *core.Env) (moved bool) {
 // mayBeginBatch lets batches grow with the load: the more are running, the more claims must wait.
 func (s *Star) mayBeginBatch(e *core.Env) bool {
 	running, waiting := s.claims.batches.Len(), s.claims.waiting.Len()
+	if s.right.passed == 0 && s.right.notices.last.Rev == 0 { // A claim would get no version, and its descriptor be read again.
+		return false
+	}
 	return running < e.Dials.Limit(maxBatches) && waiting > 0 && (s.intake.claims > 0 || waiting >= min(running*running/2, e.Dials.StreamsPerTxn))
 }
 

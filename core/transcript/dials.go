@@ -83,7 +83,9 @@ func (p *reader) dials(d *core.Dials) (known bool) {
 	}
 	eachDial(d, fields, func(v reflect.Value) { v.SetInt(in.Int()) })
 	p.Need(in.Whole())
-	CompleteDials(d)
+	if fields < allDials {
+		CompleteDials(d)
+	}
 	return true
 }
 

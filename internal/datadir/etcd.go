@@ -1,5 +1,5 @@
-// Package datadir is what nova serve and nova dev keep in their directory: a lock, an etcd that runs
-// in the process, and the settings of nova serve.
+// Package datadir is what nova serve and nova dev keep in their directory: a lock, settings, the folder of the
+// metastore, and the etcd that nova dev runs in its process.
 package datadir
 
 import (
@@ -23,8 +23,6 @@ import (
 	"go.etcd.io/etcd/server/v3/storage"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
-
-	"nova/internal/rowcache"
 )
 
 const (
@@ -44,15 +42,13 @@ const (
 // EtcdConfig says how an etcd runs.
 type EtcdConfig struct {
 	Dir        string        // the data directory; etcd has the folder EtcdDir(Dir)
-	Listen     url.URL       // for clients in other processes. It listens for no peers.
+	Listen     url.URL       // for clients in other processes; zero: there are none. It listens for no peers.
 	QuotaBytes int64         // 0: etcd's default
 	History    time.Duration // how long revisions stay readable while there is room; 0: KeepHistory
 	StaysFull  bool          // lack of space is left to an operator, as with an external etcd
 	NoFsync    bool
 	SlowTimers bool         // etcd wakes a quarter as often, is ready within a second, and makes leases last at least two
 	Log        *slog.Logger // gets etcd's errors; nil: only fatal ones are printed
-	// Heap returns core.Space.Heap; nil: history is kept whatever the memory.
-	Heap func() int64
 }
 
 // EtcdDir is etcd's folder in a data directory.
@@ -63,7 +59,6 @@ type Etcd struct {
 	server *embed.Etcd
 	errors errorLog
 	pins   pins
-	rows   *rowcache.Cache
 	lost   chan error
 
 	endMaintenance func()
@@ -106,7 +101,6 @@ func launch(ctx context.Context, c EtcdConfig) (*Etcd, error) {
 	e := &Etcd{
 		errors: errorLog{log: log, dir: c.Dir, fatal: make(chan error), started: make(chan struct{})},
 		pins:   pins{byRevision: map[int64]*pin{}},
-		rows:   rowcache.New(rowCacheBytes),
 		lost:   make(chan error, 1), endMaintenance: func() {},
 	}
 	ready := make(chan error, 1)
@@ -160,7 +154,10 @@ func (e *Etcd) config(c EtcdConfig) *embed.Config {
 	cfg.QuotaBackendBytes, cfg.UnsafeNoFsync, cfg.EnableGRPCGateway = c.QuotaBytes, c.NoFsync, false
 	cfg.SnapshotCatchUpEntries = 1 // By default 5,000 transactions stay in memory, for followers.
 	cfg.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainUnaryInterceptor(e.intercept)}
-	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{c.Listen}, []url.URL{c.Listen}
+	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = nil, nil
+	if c.Listen != (url.URL{}) {
+		cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{c.Listen}, []url.URL{c.Listen}
+	}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = nil, []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
 	return cfg
@@ -193,30 +190,23 @@ func (e *Etcd) Lost() <-chan error { return e.lost }
 func (e *Etcd) Addr() string { return e.server.Clients[0].Addr().String() }
 
 // NewClient returns a client that calls the server without a socket. The caller closes it.
-// A transaction of point reads may be answered from memory: then the reply has no header, and a row
-// has only its key, value and modification revision.
 func (e *Etcd) NewClient() *clientv3.Client {
 	client := v3client.New(e.server.Server)
-	tracked := trackingKV{v3rpc.NewQuotaKVServer(e.server.Server), e.rows}
-	kv := pinningKV{cachingKV{tracked, e.server.Server.StoppingNotify()}, &e.pins}
+	kv := pinningKV{v3rpc.NewQuotaKVServer(e.server.Server), &e.pins}
 	client.KV = clientv3.NewKVFromKVClient(adapter.KvServerToKvClient(kv), client)
 	return client
 }
 
-// intercept passes the requests of other processes through the pins and the row cache. It must be the
+// intercept passes the requests of other processes through the pins. It must be the
 // last interceptor.
 func (e *Etcd) intercept(ctx context.Context, request any, to *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	if server, ok := to.Server.(etcdserverpb.KVServer); ok {
-		kv := pinningKV{trackingKV{server, e.rows}, &e.pins}
+		kv := pinningKV{server, &e.pins}
 		switch r := request.(type) {
 		case *etcdserverpb.RangeRequest:
 			return kv.Range(ctx, r)
 		case *etcdserverpb.TxnRequest:
 			return kv.Txn(ctx, r)
-		case *etcdserverpb.PutRequest:
-			return kv.Put(ctx, r)
-		case *etcdserverpb.DeleteRangeRequest:
-			return kv.DeleteRange(ctx, r)
 		}
 	}
 	return next(ctx, request)

@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -87,7 +88,7 @@ func TestARestoreWithoutABucketNamesTheObjects(t *testing.T) {
 func TestTheMetastoreMayHaveAVolumeOfItsOwn(t *testing.T) {
 	dir, volume := t.TempDir(), filepath.Join(t.TempDir(), "etcd")
 	must(t, os.Symlink(volume, EtcdDir(dir)))
-	if _, err := EngineOf(dir); !strings.Contains(fmt.Sprint(err), "is a link to "+volume+", which does not exist") {
+	if _, err := EngineOf(vfs.Default, dir); !strings.Contains(fmt.Sprint(err), "is a link to "+volume+", which does not exist") {
 		t.Errorf("without the volume: %v", err)
 	}
 	for _, c := range []struct {

@@ -25,10 +25,6 @@ const (
 	worthwhile = 3                      // a growth or a gain for which work is repeated
 )
 
-// A deleted row stays in etcd's index, which is in memory, until its history goes. So from this core.Space.Heap on,
-// only running reads keep their history. A compaction visits every row, and so is not worth repeating sooner.
-const shortenAtHeap, freeHeapEvery = core.ShortOfMemory - 25, time.Minute
-
 const (
 	maintainEvery = time.Second
 	// leastHistory is kept at any use, for watchers and for reads that have had only one page.
@@ -38,7 +34,7 @@ const (
 	shortenEvery = 30 * time.Second
 	// restFactor times the duration of a round passes before the next.
 	restFactor = 4
-	// EtcdDiskReserve is left free by appends and by a defragmentation. etcd's log grows by files of 64 MiB.
+	// EtcdDiskReserve is left free by a defragmentation, and needed by a start. etcd's log grows by files of 64 MiB.
 	EtcdDiskReserve   = 128 << 20
 	leastToDefragment = 1 << 20
 )
@@ -132,8 +128,6 @@ func (m *maintenance) compactionTarget(now time.Time) int64 {
 		return min(m.revisionBefore(now.Add(-leastHistory)), m.pins.oldest(now, 0))
 	case m.reaches(inUse, shortenAt) && (grown || now.Sub(m.compacted) >= shortenEvery):
 		return min(m.revisionBefore(now.Add(-leastHistory)), m.pins.oldest(now, shortenEvery))
-	case now.Sub(m.compacted) >= freeHeapEvery && m.config.Heap != nil && m.config.Heap() >= shortenAtHeap:
-		return min(m.revisionBefore(now.Add(-leastHistory)), m.pins.oldest(now, pinFor))
 	case now.Sub(m.compacted) >= min(m.config.History, KeepHistory)/2:
 		return min(m.revisionBefore(now.Add(-m.config.History)), m.pins.oldest(now, pinFor))
 	}

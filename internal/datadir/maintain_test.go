@@ -223,19 +223,3 @@ func TestABackupOfSeveralPartsMayReadItsLastPageAgain(t *testing.T) {
 		t.Error("the pin does not end")
 	}
 }
-
-func TestHistoryGoesWhenTheHeapFills(t *testing.T) {
-	c, heap := smallEtcd(t), int64(shortenAtHeap-1)
-	c.History, c.Heap = time.Hour, func() int64 { return heap }
-	s := newSteppedWith(t, c)
-	unread, read := s.put("nova/a"), s.put("nova/b")
-	s.put("nova/c")
-	_, err := s.client.Get(t.Context(), "nova/a", clientv3.WithRange("nova/z"), clientv3.WithRev(read), clientv3.WithLimit(1))
-	must(t, err)
-	s.pass(freeHeapEvery)
-	s.wantKept(unread, true)
-	heap++
-	s.pass(maintainEvery)
-	s.wantKept(unread, false)
-	s.wantKept(read, true)
-}

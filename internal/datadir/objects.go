@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/google/renameio/v2"
 	"nova/internal/wholefile"
 )
 
@@ -123,10 +124,10 @@ func MarkLocal(dir string) error {
 // MarkMoved records durably that the objects have MovedToBucket.
 func MarkMoved(dir, move string) error {
 	path := filepath.Join(dir, movedMark)
-	if err := cmp.Or(os.WriteFile(path+".new", []byte(move), 0o600), syncFile(path+".new")); err != nil {
+	if err := renameio.WriteFile(path, []byte(move), 0o600, renameio.WithTempDir(dir)); err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(path+".new", path), syncFile(dir))
+	return syncFolders(vfs.Default, path, filepath.Dir(path))
 }
 
 // Move returns what MarkMoved was given, or "".
@@ -136,14 +137,6 @@ func Move(dir string) (string, error) {
 		return "", nil
 	}
 	return string(move), err
-}
-
-func syncFile(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }
 
 // HoldsCopy reports whether a directory has objects by nova backup copy that no server has taken.

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // Engine is what keeps the metastore of a directory.
@@ -16,7 +18,7 @@ type Engine int
 
 const (
 	NoEngine   Engine = iota // the directory is new, or its first start has not got as far as MarkPebble
-	WithEtcd                 // an earlier release has made the metastore
+	WithEtcd                 // an earlier release has made the metastore: see Convert
 	WithPebble               // its files are in PebbleDir
 )
 
@@ -31,19 +33,21 @@ func PebbleDir(dir string) string { return filepath.Join(EtcdDir(dir), "pebble")
 func EtcdFile(dir string) string { return filepath.Join(EtcdDir(dir), "member", "snap", "db") }
 
 // EngineOf goes by the files. It takes a directory for new only if neither engine has ever served from it.
-func EngineOf(dir string) (Engine, error) {
+func EngineOf(in vfs.FS, dir string) (Engine, error) {
 	if err := cmp.Or(checkLink(EtcdDir(dir)), checkLink(PebbleDir(dir))); err != nil {
 		return NoEngine, err
 	}
-	_, noLog := os.Stat(filepath.Join(EtcdDir(dir), "member", "wal"))
-	_, noPebble := os.Stat(PebbleDir(dir))
-	file, noFile := os.Stat(EtcdFile(dir))
+	_, noLog := in.Stat(filepath.Join(EtcdDir(dir), "member", "wal"))
+	_, noPebble := in.Stat(PebbleDir(dir))
+	file, noFile := in.Stat(EtcdFile(dir))
 	for _, err := range []error{noLog, noPebble, noFile} {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return NoEngine, unreadable(dir, EtcdDir(dir), err)
 		}
 	}
 	switch {
+	case holds(in, EtcdFile(dir), notice):
+		return WithPebble, nil
 	case noLog == nil:
 		return WithEtcd, nil
 	case noFile != nil || file.Size() == 0:
@@ -54,21 +58,54 @@ func EngineOf(dir string) (Engine, error) {
 	return WithEtcd, nil
 }
 
+// holds reports whether a file has a short text, and nothing else.
+func holds(in vfs.FS, path, text string) bool {
+	f, err := in.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }() // Nothing was written.
+	read, err := io.ReadAll(io.LimitReader(f, int64(len(text))+1))
+	return err == nil && string(read) == text
+}
+
 // MarkPebble records durably that a directory is WithPebble. Its store must be on the disk already.
-func MarkPebble(dir string) error {
+func MarkPebble(in vfs.FS, dir string) error {
 	path := EtcdFile(dir)
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := in.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	if err := cmp.Or(os.WriteFile(path+".new", []byte(notice), 0o600), syncFile(path+".new")); err != nil {
+	if err := cmp.Or(syncFolders(in, PebbleDir(dir), dir), writeSynced(in, path+".new", notice)); err != nil {
 		return err
 	}
-	err := os.Rename(path+".new", path)
-	for folder := path; err == nil && folder != dir; {
-		folder = filepath.Dir(folder)
-		err = syncFile(folder)
+	if err := in.Rename(path+".new", path); err != nil {
+		return err
 	}
-	return err
+	return syncFolders(in, path, dir)
+}
+
+func writeSynced(in vfs.FS, path, text string) error {
+	f, err := in.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write([]byte(text))
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// syncFolders syncs each folder above a path, up to top.
+func syncFolders(in vfs.FS, path, top string) error {
+	for path != top {
+		path = filepath.Dir(path)
+		folder, err := in.OpenDir(path)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(folder.Sync(), folder.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // PebbleDamaged adds the remedy to damage in Pebble's files.

@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -59,14 +60,14 @@ func TestTheEngineOfEveryStateOfADirectory(t *testing.T) {
 		"a crash as that etcd has no file": {files{ofPebble: "x", ofDatabase: ""}, NoEngine},
 	} {
 		dir := directoryWith(t, c.has)
-		if got, err := EngineOf(dir); got != c.want || err != nil {
+		if got, err := EngineOf(vfs.Default, dir); got != c.want || err != nil {
 			t.Errorf("%s: the engine is %d, want %d: %v", name, got, c.want, err)
 		}
 		if c.want != NoEngine {
 			continue
 		}
-		must(t, MarkPebble(dir))
-		if got, err := EngineOf(dir); got != WithPebble || err != nil {
+		must(t, MarkPebble(vfs.Default, dir))
+		if got, err := EngineOf(vfs.Default, dir); got != WithPebble || err != nil {
 			t.Errorf("%s: after the next start the engine is %d: %v", name, got, err)
 		}
 	}
@@ -77,13 +78,13 @@ func TestADirectoryOfARealEtcdKeepsIt(t *testing.T) {
 	e, err := StartEtcd(t.Context(), c)
 	must(t, err)
 	e.Close()
-	if got, err := EngineOf(c.Dir); got != WithEtcd || err != nil {
+	if got, err := EngineOf(vfs.Default, c.Dir); got != WithEtcd || err != nil {
 		t.Errorf("the engine is %d: %v", got, err)
 	}
 }
 
 func TestADirectoryThatCannotBeReadIsNotNew(t *testing.T) {
-	if _, err := EngineOf(directoryWith(t, map[string]string{"member": "a file"})); !errors.Is(err, syscall.ENOTDIR) {
+	if _, err := EngineOf(vfs.Default, directoryWith(t, map[string]string{"member": "a file"})); !errors.Is(err, syscall.ENOTDIR) {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -91,7 +92,7 @@ func TestADirectoryThatCannotBeReadIsNotNew(t *testing.T) {
 // Earlier releases make this check before they start etcd.
 func TestTheNoticeKeepsEtcdFromStarting(t *testing.T) {
 	dir := t.TempDir()
-	must(t, MarkPebble(dir))
+	must(t, MarkPebble(vfs.Default, dir))
 	if err := checkFiles(dir); err == nil || !strings.Contains(err.Error(), aboutRestore(dir)) {
 		t.Errorf("etcd's check says %v", err)
 	}

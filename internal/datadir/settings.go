@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/google/renameio/v2"
 	"nova/internal/wholefile"
 )
 
@@ -73,11 +74,7 @@ func WriteSettings(dir string, flags map[string]string) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, settingsName)
-	if err := os.WriteFile(path+".new", append(text, '\n'), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return renameio.WriteFile(filepath.Join(dir, settingsName), append(text, '\n'), 0o600, renameio.WithTempDir(dir))
 }
 
 // longestSocket is the length of a socket's path that both Linux and macOS accept.

@@ -74,8 +74,8 @@ type Database struct {
 
 var _ exec.MeasuredDatabase = (*Database)(nil)
 
-// Open opens the store, and ends the leases of the previous process.
-func Open(c Config) (*Database, error) {
+// newDatabase opens the files.
+func newDatabase(c Config) (*Database, error) {
 	if c.Exit == nil || c.MemoryBytes <= 0 || c.History <= 0 || c.Quota <= 0 {
 		return nil, errors.New("open the metastore: its memory, history, quota and exit must be set")
 	}
@@ -85,7 +85,13 @@ func Open(c Config) (*Database, error) {
 	}
 	d := &Database{config: c, requests: make(chan *request), closing: make(chan struct{})}
 	d.memtableBytes = d.chooseMemtable()
-	if err := d.openPebble(); err != nil {
+	return d, d.openPebble()
+}
+
+// Open opens the store, and ends the leases of the previous process.
+func Open(c Config) (*Database, error) {
+	d, err := newDatabase(c)
+	if err != nil {
 		return nil, err
 	}
 	w, err := d.newWriter()

@@ -51,15 +51,13 @@ type Config struct {
 	Looks            bool  // whoever opens the cluster only looks: nothing is written, not even to find out what a store can do
 	Upgrading        bool  // the caller is the upgrade: an old format is not refused
 	EtcdQuota        int64 // bytes; counts only if etcd reports no quota; 0 is etcd's default of 2 GiB
-	// SharedMemory is the bytes of memory of a process that runs the metastore itself; 0: the metastore has its own.
-	SharedMemory int64
-	// RowsOnDisk says that such a metastore, unlike etcd, needs no memory for each row.
-	RowsOnDisk bool
-	// MostWaitingRows begins a round of rewrites in a metastore with RowsOnDisk; 0: only the quota does.
+	// EmbedsMetastore says that the metastore is Pebble, in this process.
+	EmbedsMetastore bool
+	// MostWaitingRows begins a round of rewrites in such a metastore; 0: only the quota does.
 	MostWaitingRows int64
 	// MetastoreDisk measures the disk of such a metastore, unless the reserve of S3.Backend covers that; may be nil.
 	MetastoreDisk func() exec.MetastoreDisk
-	// Heap returns core.Space.Heap, which counts only with SharedMemory; may be nil.
+	// Heap returns core.Space.Heap, which counts only with EmbedsMetastore; may be nil.
 	Heap func() int64
 	// Clock is the clock of the process's stars, auditors and sessions; nil is WallClock.
 	Clock func() core.Ms
@@ -190,9 +188,9 @@ func newCluster(c *Config) (*Cluster, error) {
 	}
 	c.Dials = c.Dials.InProduction()
 	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
-	cl.Spell, cl.embedsMetastore = c.Spell, c.SharedMemory > 0
+	cl.Spell, cl.embedsMetastore = c.Spell, c.EmbedsMetastore
 	cl.unprobed, cl.Where = c.Unprobed, c.Where
-	cl.pressure.Embedded = pressure.Embedded{MemoryBytes: c.SharedMemory, RowsOnDisk: c.RowsOnDisk, MostWaitingRows: c.MostWaitingRows}
+	cl.pressure.Embedded, cl.pressure.MostWaitingRows = c.EmbedsMetastore, c.MostWaitingRows
 	cl.pressure.MeasureDisk = c.MetastoreDisk
 	if local := c.S3.Backend; local != nil {
 		cl.pressure.Disk = func() error { return cl.admitToDisk(local.Disk()) }

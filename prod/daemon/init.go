@@ -54,6 +54,9 @@ type InitOptions struct {
 	Beside bool
 	// RefuseNew, unless it is nil, is the result if neither the metastore nor a bucket holds a cluster.
 	RefuseNew error
+	// Checked, unless it is nil, is called once the settings and buckets have passed their checks, and before the
+	// metastore is changed. It may be called again.
+	Checked func() error
 	// Within bounds all but the backups, whose time grows with the cluster; 0: no bound.
 	Within time.Duration
 }
@@ -115,6 +118,9 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 		next, err := i.nextMembership(ctx, m)
 		if errors.Is(err, ErrOnlyInBucket) && m.ID != "" && len(m.Stores) == 0 && !i.Upgrading {
 			return format.Membership{}, errors.Join(err, i.withdraw(ctx, meta, m, at))
+		}
+		if i.Checked != nil && (err == nil || errors.Is(err, ErrOldFormat)) {
+			err = cmp.Or(i.Checked(), err)
 		}
 		if err != nil || m.ID != "" && len(next.Stores) == len(m.Stores) && next.Agreement == m.Agreement {
 			return m, err

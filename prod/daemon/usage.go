@@ -28,7 +28,7 @@ func (c *Cluster) ReportUsage() {
 		c.usage = &usage.Monitor{Meta: meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Observed, Requests: c.s3.Requests, Stores: c.s3, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
 		c.usage.Reader, c.usage.BackupOvertaken = c, c.auditing.backupOvertaken.Load
 		c.usage.Versioned, c.usage.MetastoreDisk = c.versionedStores, c.pressure.MetastoreDisk
-		c.usage.MostWaitingRows = c.pressure.Embedded.MostWaitingRows
+		c.usage.MostWaitingRows = c.pressure.MostWaitingRows
 		if c.Memory != nil {
 			c.usage.Waits = c.Memory.meters
 		}

@@ -9,7 +9,7 @@ import (
 	"nova/prod/s3store"
 )
 
-// Freeing space takes writes: of etcd, the change log, rewrites and two backups. So work gives way in
+// Freeing space takes writes: of the metastore, the change log, rewrites and two backups. So work gives way in
 // this order as the disk fills:
 //
 //  1. Below the reserve, appends and creates are refused.
@@ -17,7 +17,7 @@ import (
 //  3. Only another program gets far below the minimum. The ballast is then released.
 const (
 	reserveBytes = 512 << 20
-	minFreeBytes = 72 << 20 // etcd allocates its log in files of 64 MB, and ends if it cannot
+	minFreeBytes = 72 << 20 // for the metastore's logs; a compaction takes up to a quarter of its files
 
 	leastReserveInodes = 2048
 	mostReserveInodes  = 1 << 16
@@ -61,7 +61,7 @@ func (p *space) count(key string, bytes int64) {
 	}
 }
 
-// admit refuses a settled object that would take the room of etcd and its backups. The rewrite comes again.
+// admit refuses a settled object that would take the room of the metastore and its backups. The rewrite comes again.
 func (p *space) admit(key string, bytes int64) (done func(), err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,13 +82,13 @@ func (p *space) admit(key string, bytes int64) (done func(), err error) {
 // needs is the bytes of what grows on the disk beside the records.
 type needs struct{ metastore, backups, staging int64 }
 
-func (n needs) minFree() int64 { return minFreeBytes + n.metastore + n.backups }
+func (n needs) minFree() int64 { return minFreeBytes + n.metastore/4 + n.backups }
 
 // record takes a sample, and returns it with its reserves.
 func (p *space) record(disk s3store.Disk, n needs) s3store.Disk {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	disk.ReserveBytes = reserveBytes + 2*n.metastore + n.backups*3/2 + n.staging + p.awaiting.bytes // Room for three more backups.
+	disk.ReserveBytes = reserveBytes + n.metastore/2 + n.backups*3/2 + n.staging + p.awaiting.bytes // Room for three more backups.
 	disk.ReserveInodes = min(max(disk.Inodes/8, leastReserveInodes), mostReserveInodes)
 	disk.SlotBytes = p.slots
 	p.disk, p.minFree, p.written = disk, n.minFree(), 0

@@ -59,7 +59,6 @@ func TestTheStatusOfPebbleGivesItsOwnRemedies(t *testing.T) {
 
 func TestRoundsOfTheCauseMemoryAreExplained(t *testing.T) {
 	for want, u := range map[string]Usage{
-		"rows wait. For fewer rounds, raise --memory-mib": usageOf(nil, []usage.Report{{MostRows: 900}}, 0),
 		"rows wait": pebbleStatus(1, usage.Report{}).Usage,
 		"with --take-over a round of the cause memory begins once 300 or more wait. " +
 			"For fewer rounds, raise --memory-mib, which lets more rows wait and makes takeovers longer": pebbleStatus(1, usage.Report{MostWaitingRows: 300}).Usage,

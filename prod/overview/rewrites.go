@@ -32,7 +32,10 @@ const (
 
 // explainRewrites needs the prices and the rows.
 func (u *Usage) explainRewrites(counted daemon.Rewrites, c *Config) {
-	r := Rewrites{Rewrites: counted, WaitingRows: u.rowsOf("spans"), MostWaitingRows: u.mostWaiting}
+	r := Rewrites{Rewrites: counted, MostWaitingRows: u.mostWaiting}
+	if i := slices.IndexFunc(u.Rows, func(r RowUsage) bool { return r.Kind == "spans" }); i >= 0 {
+		r.WaitingRows = u.Rows[i].Rows
+	}
 	if !u.unbilled {
 		r.Dollars = float64(r.Objects) * putsPerRewrite * u.PutPrice / 1000
 	}
@@ -53,10 +56,8 @@ func (u *Usage) adviceAgainst(cause plan.Cause, c *Config) string {
 		}
 		return remedy.RaiseQuota.For(c.Setup)
 	case plan.CauseMemory:
-		if u.mostWaiting > 0 {
+		if u.mostWaiting > 0 { // Otherwise the rounds are those of an earlier server, which had --take-over.
 			return "raise --memory-mib, which lets more rows wait and makes takeovers longer"
-		} else if !u.pebble { // Otherwise the rounds are those of an earlier server, which had --take-over.
-			return "raise --memory-mib"
 		}
 	case plan.CauseStaging:
 		return "raise --staging-mib"

@@ -13,6 +13,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/etcdmeta"
 	"nova/prod/exec"
+	"nova/prod/internal/pressure"
 	"nova/prod/internal/tenant"
 	"nova/prod/internal/usage"
 	"nova/prod/internal/waits"
@@ -26,9 +27,7 @@ type Usage struct {
 	Rows    []RowUsage `json:"etcd_rows"`         // the largest kind first
 	Partial bool       `json:"etcd_rows_partial"` // some rows could not be read in time
 
-	MostRows int64   `json:"etcd_most_rows,omitempty"` // that fit into the memory of a server with etcd inside
-	Heap     int64   `json:"heap_percent,omitempty"`   // of the limit of a server with the metastore inside
-	window   core.Ms // the cluster's undo window
+	Heap int64 `json:"heap_percent,omitempty"` // of the limit of a server with the metastore inside
 
 	Estimated       bool `json:"etcd_rows_estimated"` // the numbers of rows come from a sample of the streams
 	BackupOvertaken bool `json:"backup_overtaken"`    // compaction has ended an auditor's last backup
@@ -113,7 +112,6 @@ func (u *Usage) addRows(kind string, sum rowSum) {
 func (o *Overview) usage(ctx context.Context, members []etcdmeta.Member) (Usage, error) {
 	reports, err := usage.Reports(ctx, o.meta)
 	u := usageOf(members, reports, o.config.EtcdQuota)
-	u.window = o.Dials.ReadGrace
 	u.price(o.config.Prices)
 	u.unbilled = !o.config.S3.About().Networked
 	u.localDials = o.Dials.RequestLife == daemon.Local().RequestLife
@@ -162,7 +160,7 @@ func usageOf(members []etcdmeta.Member, reports []usage.Report, quota int64) Usa
 		}
 		u.BackupOvertaken = u.BackupOvertaken || r.BackupOvertaken
 		u.Disk, u.MetastoreDisk = cmp.Or(r.Disk, u.Disk), cmp.Or(r.MetastoreDisk, u.MetastoreDisk)
-		u.MostRows, u.Heap = max(u.MostRows, r.MostRows), max(u.Heap, r.Heap)
+		u.Heap = max(u.Heap, r.Heap)
 		u.mostWaiting = max(u.mostWaiting, r.MostWaitingRows)
 		u.Waits.Add(r.Waits)
 		u.Tenants = append(u.Tenants, r.Tenants...)
@@ -222,7 +220,7 @@ func (u *Usage) problems(c *Config) (all []string) {
 	if u.Disk.ClockProblem != "" && !u.Disk.ClockBehind {
 		all = append(all, u.Disk.ClockProblem)
 	}
-	return slices.Concat(all, u.historyProblems(c), u.heapProblems(), u.memoryProblems(), u.Unreachable, u.Files, u.Waits.Problems())
+	return slices.Concat(all, u.historyProblems(c), pressure.MemoryProblems(u.Heap), u.Unreachable, u.Files, u.Waits.Problems())
 }
 
 // historyProblems reports old revisions that stay too long, or go too early. Pebble keeps one while it is being read.
@@ -334,9 +332,6 @@ func (u *Usage) lines(metastore string) []usageLine {
 	lines = append(lines, usageLine{name + " growth", growth})
 	if u.MetastoreDisk.Bytes > 0 {
 		lines = append(lines, usageLine{name + " disk", u.MetastoreDisk.String()})
-	}
-	if u.MostRows > 0 {
-		lines = append(lines, usageLine{name + " rows", fmt.Sprintf("%d of the %d that fit into --memory-mib", u.allRows(), u.MostRows)})
 	}
 	if waited := u.Waits.Waits(); len(waited) > 0 {
 		lines = append(lines, usageLine{"waits a minute", strings.Join(waited, "; ")})

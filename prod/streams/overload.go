@@ -21,9 +21,6 @@ func (s *stream) admitFirst() error {
 	if s.star.Refuses(s.sender) {
 		return s.service.overloaded()
 	}
-	if err := s.service.Session.Pressure().AdmitRow(s.sender, func() bool { return s.star.AddsRow(s.known.id) }); err != nil {
-		return s2.Errorf(s2.CodeRateLimited, "%v", err)
-	}
 	return nil
 }
 

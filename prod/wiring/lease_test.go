@@ -30,12 +30,12 @@ func (w *withheldRenewals) MetaTrip(key string, op *core.Op) memstores.Trip {
 }
 
 func TestOnlyAStarThatOthersCouldReplaceLosesItsLeaseBySlowness(t *testing.T) {
-	for name, sharedMemory := range map[string]int64{"embedded etcd": 1 << 30, "external etcd": 0} {
-		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { withholdRenewals(t, sharedMemory) }) })
+	for name, embedded := range map[string]bool{"Pebble": true, "external etcd": false} {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { withholdRenewals(t, embedded) }) })
 	}
 }
 
-func withholdRenewals(t *testing.T, sharedMemory int64) {
+func withholdRenewals(t *testing.T, embedded bool) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -47,7 +47,7 @@ func withholdRenewals(t *testing.T, sharedMemory int64) {
 	stores.Meta.Faults = withheld
 	config := daemon.Config{
 		Meta: stores.Meta, S3: stores.S3, Buckets: stores.Buckets, Dials: stores.Dials,
-		Log: slog.New(slog.DiscardHandler), Unprobed: true, SharedMemory: sharedMemory,
+		Log: slog.New(slog.DiscardHandler), Unprobed: true, EmbedsMetastore: embedded,
 	}
 	_, err := daemon.Init(ctx, config, daemon.InitOptions{Name: "test"})
 	must(err)
@@ -71,7 +71,7 @@ func withholdRenewals(t *testing.T, sharedMemory int64) {
 
 	time.Sleep(15 * time.Second) // The next renewal is about due.
 	withheld.on.Store(true)
-	if sharedMemory == 0 {
+	if !embedded {
 		if time.Sleep(6 * time.Second); isRegistered() {
 			t.Error("the star keeps others from its streams")
 		}

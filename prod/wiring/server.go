@@ -70,7 +70,9 @@ type Connection struct {
 	Receipt string
 	// Check refuses flags or files that do not fit the cluster in the metastore; nil: all do.
 	Check func(context.Context, format.Membership) error
-	Close func()
+	// Checked is called once the checks of a start have passed, before the metastore is changed; nil: nobody asks.
+	Checked func() error
+	Close   func()
 }
 
 // Database is a metastore that several servers share; see pgmeta.Database.

@@ -106,7 +106,7 @@ func (a *attempt) database() Database { return a.Meta.(Database) } // See Server
 
 func (a *attempt) init(ctx context.Context) (format.Membership, error) {
 	name := cmp.Or(a.cluster.Name, a.Buckets[core.Standard][0])
-	return daemon.Init(ctx, a.Config, daemon.InitOptions{Name: name, RefuseNew: a.RefuseNew, Within: initWithin})
+	return daemon.Init(ctx, a.Config, daemon.InitOptions{Name: name, RefuseNew: a.RefuseNew, Within: initWithin, Checked: a.Checked})
 }
 
 // applySettings gives a restored cluster the server's format, grace periods and new buckets, as any other start does.
@@ -299,6 +299,11 @@ func (a *attempt) ask(ctx context.Context, d start.Decision) (err error) {
 }
 
 func (a *attempt) restore(ctx context.Context, d start.Decision) error {
+	if a.Checked != nil {
+		if err := a.Checked(); err != nil {
+			return err
+		}
+	}
 	a.Unready("the server is restoring the cluster")
 	a.Log.Warn(string(d.Reason) + ": restoring from the buckets")
 	o := a.options()

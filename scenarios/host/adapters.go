@@ -123,7 +123,7 @@ type session struct {
 
 // Session begins a session; see exec.Database.
 func (d *database) Session(ttl core.Ms, _ *slog.Logger) (exec.Session, error) {
-	return (&session{d.NewSession(ttl), d.s, d.net, d.p, d.address}).withRowCache(), nil
+	return &session{d.NewSession(ttl), d.s, d.net, d.p, d.address}, nil
 }
 
 // endpoint implements memstores.Endpoint for an address.
@@ -134,12 +134,10 @@ type endpoint struct {
 	address *metaAddress
 }
 
-func (e endpoint) World() *world.World                 { return e.s.at(e.address) }
-func (e endpoint) Connection() uint64                  { return e.address.connection }
-func (e endpoint) RenewsLeases() bool                  { return !e.address.down || e.address.volume == nil }
-func (e endpoint) SessionName() string                 { return e.net.name() }
-func (e endpoint) Earlier(op *core.Op) []chan struct{} { return e.address.rows.landsAfter(e.s, op) }
-func (e endpoint) Abandon(landed chan struct{})        { e.address.rows.abandon(e.s, landed) }
+func (e endpoint) World() *world.World { return e.s.at(e.address) }
+func (e endpoint) Connection() uint64  { return e.address.connection }
+func (e endpoint) RenewsLeases() bool  { return !e.address.down || e.address.volume == nil }
+func (e endpoint) SessionName() string { return e.net.name() }
 
 func (e endpoint) Apply(connection uint64, op core.Op, at world.When) core.Reply {
 	e.s.Caller = e.p.owner()

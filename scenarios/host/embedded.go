@@ -22,10 +22,8 @@ type engine struct {
 const embeddedBlock = 500
 
 func drawEngine(seed uint64, s *shape) engine {
-	return engine{
-		pebble:   !s.keepsRows && newRand(seed, 60).IntN(3) > 0,
-		embedded: (s.directory || s.takesOver) && seed/embeddedBlock%3 > 0,
-	}
+	embedded := (s.directory || s.takesOver) && seed/embeddedBlock%3 > 0
+	return engine{pebble: embedded || newRand(seed, 60).IntN(3) > 0, embedded: embedded}
 }
 
 // describe does to a server's configuration what nova serve --data does.
@@ -34,8 +32,7 @@ func (e engine) describe(c *daemon.Config, takesOver bool) {
 	if !e.embedded {
 		return
 	}
-	c.SharedMemory, c.RowsOnDisk = memoryMiB<<20, e.pebble
-	if e.pebble && takesOver {
+	if c.EmbedsMetastore = true; takesOver {
 		c.MostWaitingRows = shipped.TakeOverWaitingRows(memoryMiB)
 	}
 }

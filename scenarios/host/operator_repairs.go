@@ -145,7 +145,7 @@ func (o *repairer) park() command {
 	var want []daemon.ParkedMarker
 	var queue keys.Queue
 	wantsBatch := o.oneIn(2)
-	if o.shape.keepsRows || !o.await(time.Second, func() bool { // The row cache would miss the write.
+	if !o.await(time.Second, func() bool {
 		var markers []core.Row
 		o.s.world.Meta.Range("due/", keys.PrefixEnd("due/"), func(row core.Row) bool {
 			markers = append(markers, row)

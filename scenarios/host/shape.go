@@ -44,7 +44,6 @@ type shape struct {
 	encrypted        bool // the basin of the topics has a cipher, and users send a key
 	onUse            bool // the basin of the topics creates a stream at its first append or read
 	staging          bool // auditors keep slots on a bad disk
-	keepsRows        bool // the metastore has the row cache of nova serve --data
 	absorbsAsShipped bool // stars absorb by daemon.DefaultDials
 	shippedDials     bool // all dials are daemon.DefaultDials
 	together         bool // see wiring.Roles

@@ -223,13 +223,13 @@ func replicas(s *sim.Sim) (n int) {
 	return n
 }
 
-// A star's branches: its phase, which settles and opens again after a roll, and gives
-// its leases back; absorbing; opens; and one for each slot of its pipeline.
+// A star's branches: its phase, which settles in a roll; absorbing; claims;
+// their settlers; and one for each slot of its pipeline.
 const (
 	starPhase    = 3
 	starAbsorb   = 5
 	starClaims   = 6
-	starOpens    = 8
+	starSettlers = 8
 	starRefusals = 12
 	starLanes    = 16
 )
@@ -239,18 +239,10 @@ func starGroup(s *sim.Sim, e *sim.Effect, level int) group {
 	switch {
 	case branch >= starLanes && level == 2 && e.Path.Branch(1) > 0:
 		return group{"replicas", replicas(s), true}
-	case branch == starAbsorb && leaf && level == 2, branch >= starOpens && branch < starRefusals && leaf && level == 2:
+	case level == 2 && leaf && (branch == starAbsorb || branch == starPhase || branch >= starSettlers && branch < starRefusals):
 		return settleGroup(s, &e.Op)
 	case branch == starClaims && level == 3:
 		return group{"StreamsPerTxn, twice", 2 * d.StreamsPerTxn, true}
-	case branch == starPhase && level == 2:
-		g := group{"DrainWidth", max(d.DrainWidth, absorbLanes), leaf}
-		if x := settleGroup(s, &e.Op); leaf && x.width > g.width {
-			return x
-		}
-		return g
-	case branch == starPhase && level == 3 && leaf:
-		return settleGroup(s, &e.Op)
 	}
 	return group{}
 }

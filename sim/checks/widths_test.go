@@ -49,8 +49,7 @@ func TestWidths(t *testing.T) {
 		{"garbage of a settlement", audit, d.FootersAbreast, func(i int) core.Path { return at(q(keys.Settle), 0, core.Branch(i)) }, core.Delete(obj)},
 		{"fences", audit, 3 * d.Pipeline, func(i int) core.Path { return at(q(keys.Settle), 0, core.Branch(i)) }, core.Create(obj, core.LiteralBody("x"), 1)},
 		{"replicas of a slot", star, 3, func(i int) core.Path { return at(starLanes, core.Branch(1+i)) }, core.Create(obj, core.LiteralBody("x"), 1)},
-		{"opens after a roll", star, d.DrainWidth, func(i int) core.Path { return at(starPhase, core.Branch(i), 3) }, get},
-		{"rows of an absorb", star, 3 * d.StreamsPerTxn, func(i int) core.Path { return at(starAbsorb, core.Branch(i)) }, get},
+		{"rows of an absorb", star, max(3*d.StreamsPerTxn, absorbLanes), func(i int) core.Path { return at(starAbsorb, core.Branch(i)) }, get},
 		{"fetches of a reader", reader, d.FootersAbreast, func(i int) core.Path { return at(core.Branch(i)) }, core.Op{Kind: core.KFetch}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

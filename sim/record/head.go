@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -42,7 +43,7 @@ func (r *Record) head(key, val string) (err error) {
 	case "seed":
 		r.Seed, err = strconv.ParseUint(val, 10, 64)
 	case "plan":
-		r.Plan, err = faults.Parse(val)
+		r.Plan, err = faults.Parse(strings.Join(slices.DeleteFunc(strings.Fields(val), aimsAtNothing), " "))
 	case "planted":
 		r.Planted = val
 	case "commit":
@@ -106,6 +107,12 @@ func encodeJSON[T core.Dials | sim.Options](v *T) []byte {
 		panic(err) // plain values only
 	}
 	return text
+}
+
+// aimsAtNothing reports whether a word of a plan aims at a step that only an earlier release had.
+func aimsAtNothing(word string) bool {
+	_, err := faults.Parse(word)
+	return errors.Is(err, faults.ErrNoBoundary)
 }
 
 // storedOptions also takes the options by which earlier releases chose an old format.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"nova/cmd/internal/upgrade"
 	"nova/cmd/nova/demo"
 	"nova/internal/datadir"
@@ -29,7 +30,7 @@ type fixture struct {
 func openFixture(t *testing.T, name string) *fixture {
 	f := &fixture{t: t}
 	f.dir, f.manifest = unpack(t, name)
-	engine, err := datadir.EngineOf(dataOf(name, f.dir))
+	engine, err := datadir.EngineOf(vfs.Default, dataOf(name, f.dir))
 	must(t, err)
 	if isServed(name) && engine == datadir.WithEtcd { // The embedded stores look for etcd here.
 		must(t, os.Rename(filepath.Join(f.dir, servedDir, "etcd"), filepath.Join(f.dir, "etcd")))

@@ -1,13 +1,9 @@
 package servercmd
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,8 +11,9 @@ import (
 	"nova/core/plan"
 	"nova/internal/shipped"
 	"nova/internal/testkit/tier"
-	"nova/prod/s2"
 )
+
+const takesOver = " --take-over"
 
 // devicesScale leaves a star the rows of one stream a second.
 const devicesScale = 500
@@ -67,9 +64,9 @@ func (s sustained) run(t *testing.T) {
 }
 
 // Each batch has far more streams than its marker suggests.
-func TestRoundsBeginBeforeRowsOutgrowTheMemory(t *testing.T) {
+func TestRoundsBeginBeforeRowsSlowATakeover(t *testing.T) {
 	tier.Computing(t)
-	synctest.Test(t, sustained{onEtcd, 80_000, 2000, 12 * time.Minute, 800_000, 270}.run)
+	synctest.Test(t, sustained{takesOver, 80_000, 2000, 12 * time.Minute, 800_000, 270}.run)
 }
 
 func TestOnlyTakeOverBoundsTheRowsThatWaitInPebble(t *testing.T) {
@@ -90,7 +87,7 @@ func TestOnlyTakeOverBoundsTheRowsThatWaitInPebble(t *testing.T) {
 			}
 			var text strings.Builder
 			a.must(status.Print(&text))
-			if strings.Contains(text.String(), "with --take-over") != wantsRounds || strings.Contains(text.String(), "fit into") || len(status.Reasons) > 0 {
+			if strings.Contains(text.String(), "with --take-over") != wantsRounds || len(status.Reasons) > 0 {
 				t.Errorf("the status is\n%s", &text)
 			}
 		})
@@ -101,61 +98,11 @@ func TestRowsAndRewritesStayBoundedForHours(t *testing.T) {
 	tier.Soak(t)
 	const long = 2 * time.Hour
 	for name, s := range map[string]sustained{
-		"shared rows": {onEtcd, 20_000, 4000, long, 600_000, 21},
-		"capacity":    {onEtcd, 80_000, 1000, long, 700_000, 150},
-		"twice that":  {onEtcd, 80_000, 2000, long, 800_000, 270},
-		"long window": {onEtcd + withWeek, 80_000, 1000, long, 700_000, 150},
+		"shared rows": {takesOver, 20_000, 4000, long, 600_000, 21},
+		"capacity":    {takesOver, 80_000, 1000, long, 700_000, 150},
+		"twice that":  {takesOver, 80_000, 2000, long, 800_000, 270},
+		"long window": {takesOver + withWeek, 80_000, 1000, long, 700_000, 150},
 	} {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, s.run) })
 	}
-}
-
-// Simulated time has no memory, so the test sets the heap.
-func TestAShortageOfMemoryCostsOnlyTheExcess(t *testing.T) {
-	tier.Computing(t)
-	// No round could free the first rows. The last burst comes after the round.
-	if refusals := burstsInAShortage(t, onEtcd, "raise --memory-mib to 4, or move to PostgreSQL"); refusals[2] != 0 || refusals[6] == 0 || refusals[9] != 0 {
-		t.Errorf("with etcd, the bursts get %v refusals", refusals) // The advice is twice its part of 1,024.
-	}
-	if refusals := burstsInAShortage(t, " --take-over", "otherwise double --memory-mib"); slices.Max(refusals) != 0 {
-		t.Errorf("with Pebble, the bursts get %v refusals", refusals)
-	}
-}
-
-// burstsInAShortage returns how many appends of each of ten bursts are refused.
-func burstsInAShortage(t *testing.T, flags, advice string) (refusals []int64) {
-	synctest.Test(t, func(t *testing.T) {
-		a := newAgedServer(t, onBucket+flags, devicesScale, scaleAbsorbs, func(a *agedServer) { a.config.Heap = func() int64 { return 80 } })
-		load := devices(80_000, 0)
-		load.begin(a)
-		// burst appends to every stream at once, and then repeatedly to one that it has reached.
-		burst := func() int64 {
-			var refused, reached atomic.Int64
-			var clients sync.WaitGroup
-			for i := range load.streams {
-				clients.Go(func() {
-					switch _, err := a.append(load.nameOf(i), "x"); {
-					case err == nil:
-						reached.Store(int64(i))
-					case s2.HasCode(err, s2.CodeRateLimited) && strings.Contains(err.Error(), advice):
-						refused.Add(1)
-					default:
-						t.Error(err)
-					}
-				})
-			}
-			clients.Wait()
-			_, err := a.append(load.nameOf(int(reached.Load())), "shares a row")
-			a.must(err)
-			time.Sleep(46 * time.Second)
-			return refused.Load()
-		}
-		for range 10 {
-			refusals = append(refusals, burst())
-		}
-		if reasons := fmt.Sprint(a.status().Reasons); !strings.Contains(reasons, advice) {
-			t.Errorf("the status says %s", reasons)
-		}
-	})
-	return refusals
 }

@@ -55,14 +55,3 @@ func (d *directory) followDisk(folder string, measure func() exec.MetastoreDisk)
 	}
 	return err
 }
-
-// etcdDisk is pebblemeta.Database.Disk for a directory with etcd.
-func (d *directory) etcdDisk() exec.MetastoreDisk {
-	folder := datadir.EtcdDir(d.server.dir)
-	bytes, free, err := datadir.DiskBytes(folder)
-	file, unreadable := os.Stat(datadir.EtcdFile(d.server.dir))
-	if err != nil || unreadable != nil || bytes == 0 {
-		return exec.MetastoreDisk{}
-	}
-	return exec.MetastoreDisk{Folder: folder, Bytes: bytes, FreeBytes: free, ReserveBytes: datadir.EtcdDiskReserve, FileBytes: file.Size()}
-}

@@ -1,6 +1,7 @@
 package servercmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,35 +9,40 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"sync"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"nova/cmd/internal/defaults"
 	"nova/internal/datadir"
 	"nova/internal/pebblemeta"
 	"nova/internal/pebblemeta/etcdsocket"
-	"nova/internal/shipped"
 	"nova/prod/daemon"
 )
 
 // pebbleShare is the part of --memory-mib for Pebble's cache and memtables: one in so many.
 const pebbleShare = 10
 
-// startPebble opens the directory's metastore, or makes it, and serves it to other commands.
-func (d *directory) startPebble(socket url.URL, log *slog.Logger, undo *cleanup) error {
-	s := d.server
-	d.chooseQuota()
-	folder := datadir.PebbleDir(s.dir)
+// startPebble opens the directory's metastore, or makes it, or converts it from etcd.
+func (d *directory) startPebble(ctx context.Context, socket url.URL, log *slog.Logger, undo *cleanup) error {
+	s, folder := d.server, datadir.PebbleDir(d.server.dir)
+	config := pebblemeta.Config{
+		FS: vfs.Default, Dir: folder, CheckFolder: d.held.Check, Create: d.engine == datadir.NoEngine,
+		MemoryBytes: s.memory.mib << 20 / pebbleShare, History: s.history, Quota: d.Quota(), Log: log,
+		Exit: func(cause error) { exitAtOnce(log, explainPebble(s.dir, cause)) },
+	}
+	if d.engine == datadir.WithEtcd {
+		if err := datadir.Convert(ctx, s.dir, defaults.Prefix, config); err != nil {
+			return err
+		}
+	}
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return datadir.PebbleFailed(s.dir, err)
 	}
 	if err := d.held.Add(folder); err != nil {
 		return datadir.PebbleFailed(s.dir, err)
 	}
-	db, err := pebblemeta.Open(pebblemeta.Config{
-		Dir: folder, CheckFolder: d.held.Check, Create: d.engine == datadir.NoEngine,
-		MemoryBytes: s.memory.mib << 20 / pebbleShare, History: s.history, Quota: d.Quota(),
-		Now: daemon.WallClock(), Log: log,
-		Exit: func(cause error) { exitAtOnce(log, explainPebble(s.dir, cause)) },
-	})
+	config.Now = daemon.WallClock()
+	db, err := pebblemeta.Open(config)
 	if err != nil {
 		return explainPebble(s.dir, err)
 	}
@@ -45,10 +51,30 @@ func (d *directory) startPebble(socket url.URL, log *slog.Logger, undo *cleanup)
 			log.Warn("the metastore was not closed cleanly", "err", err)
 		}
 	})
-	if d.engine == datadir.NoEngine {
-		if err := datadir.MarkPebble(s.dir); err != nil {
-			return datadir.PebbleFailed(s.dir, err)
+	d.pebble, d.Etcd, d.Prefix = db, []string{socket.String()}, defaults.Prefix // The console uses the socket.
+	d.adopt = sync.OnceValue(func() error { return d.adoptPebble(socket, log, undo) })
+	if d.engine != datadir.WithEtcd { // A start that is refused leaves such a directory to its earlier release.
+		if err := d.adopt(); err != nil {
+			return err
 		}
+	}
+	return d.followDisk(folder, db.Disk)
+}
+
+// adoptPebble makes the open store the directory's metastore, and serves it to other commands.
+func (d *directory) adoptPebble(socket url.URL, log *slog.Logger, undo *cleanup) error {
+	dir := d.server.dir
+	d.exitIfLost(log)
+	if d.engine != datadir.WithPebble {
+		if err := datadir.MarkPebble(vfs.Default, dir); err != nil {
+			return datadir.PebbleFailed(dir, err)
+		}
+	}
+	if err := datadir.RemoveEtcd(vfs.Default, dir); err != nil {
+		return datadir.PebbleFailed(dir, err)
+	}
+	if d.engine == datadir.WithEtcd {
+		log.Info("the metastore is converted to Pebble")
 	}
 	if err := os.Remove(socket.Path); err != nil && !errors.Is(err, fs.ErrNotExist) { // A killed server leaves it.
 		return err
@@ -57,18 +83,10 @@ func (d *directory) startPebble(socket url.URL, log *slog.Logger, undo *cleanup)
 	if err != nil {
 		return fmt.Errorf("open the socket for the operators' commands: %w", err)
 	}
-	undo.add(etcdsocket.Serve(listener, db, defaults.Prefix).Close)
+	undo.add(etcdsocket.Serve(listener, d.pebble, defaults.Prefix).Close)
 	// Closing the socket removes whichever one is at its path.
 	undo.add(func() { d.exitIfLost(log) })
-	d.pebble, d.Etcd, d.Prefix = db, []string{socket.String()}, defaults.Prefix // The console uses the socket.
-	return d.followDisk(folder, db.Disk)
-}
-
-// chooseQuota gives --etcd-quota-mib its default.
-func (d *directory) chooseQuota() {
-	if !d.server.shared.Changed("etcd-quota-mib") {
-		d.QuotaMiB = shipped.PebbleQuota >> 20
-	}
+	return nil
 }
 
 func explainPebble(dir string, cause error) error {

@@ -29,7 +29,6 @@ func TestAGivenQuotaReplacesPebblesDefault(t *testing.T) {
 			call, err := cmdio.Resolve(command)
 			noError(t, err)
 			noError(t, s.Check(call))
-			s.served.(*directory).chooseQuota()
 			if got := s.served.Quota() >> 20; got != c.wantMiB {
 				t.Errorf("%+v: the quota is %d MiB", c, got)
 			}

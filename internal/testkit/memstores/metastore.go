@@ -36,10 +36,6 @@ type Endpoint interface {
 	RenewsLeases() bool
 	// SessionName returns a name that no other session has.
 	SessionName() string
-	// Abandon notes a write for which its sender no longer waits. The channel is closed when that lands.
-	Abandon(landed chan struct{})
-	// Earlier returns the abandoned writes that a request must not overtake.
-	Earlier(op *core.Op) []chan struct{}
 }
 
 var _ exec.MeasuredDatabase = (*Database)(nil)
@@ -83,13 +79,9 @@ func (d *Database) CallAnd(ctx context.Context, op core.Op, lease string, also f
 			return unknown, ErrLost
 		}
 	}
-	landed, done, earlier := make(chan core.Reply, 1), make(chan struct{}), d.Endpoint.Earlier(&op)
+	landed := make(chan core.Reply, 1)
 	d.Pending.Go(func() {
-		defer close(done)
 		time.Sleep(way.There)
-		for _, write := range earlier {
-			<-write
-		}
 		d.Model.Locked(func() {
 			r := d.Endpoint.Apply(connection, op, world.When{Admitted: now(), Session: lease})
 			d.Named.noteWrite(op.Txn, r)
@@ -113,7 +105,6 @@ func (d *Database) CallAnd(ctx context.Context, op core.Op, lease string, also f
 	case <-ctx.Done():
 		if op.Mutates() {
 			d.Faults.Abandoned(key, way.There)
-			d.Endpoint.Abandon(done)
 		}
 		return unknown, ctx.Err()
 	}

@@ -228,12 +228,10 @@ type soleEndpoint struct {
 	sessions atomic.Int64
 }
 
-func (e *soleEndpoint) World() *world.World              { return e.model.World }
-func (e *soleEndpoint) Connection() uint64               { return 1 }
-func (e *soleEndpoint) RenewsLeases() bool               { return true }
-func (e *soleEndpoint) SessionName() string              { return fmt.Sprint("lease", e.sessions.Add(1)) }
-func (e *soleEndpoint) Earlier(*core.Op) []chan struct{} { return nil }
-func (e *soleEndpoint) Abandon(chan struct{})            {}
+func (e *soleEndpoint) World() *world.World { return e.model.World }
+func (e *soleEndpoint) Connection() uint64  { return 1 }
+func (e *soleEndpoint) RenewsLeases() bool  { return true }
+func (e *soleEndpoint) SessionName() string { return fmt.Sprint("lease", e.sessions.Add(1)) }
 func (e *soleEndpoint) Apply(_ uint64, op core.Op, at world.When) core.Reply {
 	return e.model.Apply(op, at)
 }

@@ -45,17 +45,18 @@ type Gauge struct {
 	Disk func() error
 	// MeasureDisk, unless nil, measures the disk of a metastore in this process. Set it before Run.
 	MeasureDisk func() exec.MetastoreDisk
-	// Embedded must also be set before the first use.
-	Embedded Embedded
+	// Embedded and MostWaitingRows are those of daemon.Config. They must also be set before the first use.
+	Embedded        bool
+	MostWaitingRows int64
 
-	mu        sync.Mutex
-	space     core.Space
-	memory    memory
-	disk      exec.MetastoreDisk
-	quotaSeen time.Time
-	fullSeen  time.Time
-	room      context.Context    // ends soon after etcd becomes full; replaced when it has room again
-	endRoom   context.CancelFunc // nil once it is scheduled
+	mu             sync.Mutex
+	space          core.Space
+	spanRows, heap int64 // see core.Space
+	disk           exec.MetastoreDisk
+	quotaSeen      time.Time
+	fullSeen       time.Time
+	room           context.Context    // ends soon after etcd becomes full; replaced when it has room again
+	endRoom        context.CancelFunc // nil once it is scheduled
 }
 
 // Run samples until ctx ends. Quota counts where the source reports none; source may be nil.
@@ -155,9 +156,7 @@ func (g *Gauge) Space() core.Space {
 
 func (g *Gauge) spaceLocked() core.Space {
 	s := g.disk.Bound(g.observedLocked())
-	if g.Embedded.RowsOnDisk { // Neither a round nor a refused append would free any memory.
-		s.Heap, s.MostRows = 0, 3*g.Embedded.MostWaitingRows // plan.RowBudget is a third.
-	}
+	s.Heap, s.MostRows = 0, 3*g.MostWaitingRows // No round would free memory. plan.RowBudget is a third.
 	return s
 }
 

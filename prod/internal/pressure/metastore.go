@@ -11,7 +11,7 @@ import (
 	"nova/prod/exec"
 )
 
-// Metastore tells a gauge of NoSpace and of deletes of refs, and slows those down while etcd is nearly full.
+// Metastore tells a gauge of NoSpace, and slows deletes of refs down while etcd is nearly full.
 // Each deleted row takes space until the next compaction, so a large rewrite or teardown could
 // fill the etcd that it is about to empty.
 type Metastore struct {
@@ -24,7 +24,7 @@ const deleteDelay = 5 * time.Second
 
 // Delay is how long a transaction waits before it is sent. In Pebble a delete frees its row at once.
 func (g *Gauge) Delay(ws []core.Write) time.Duration {
-	if !g.Embedded.RowsOnDisk && slices.ContainsFunc(ws, deletesRefs) && g.Space().Reaches(core.SlowRewrites) && !g.Full() {
+	if !g.Embedded && slices.ContainsFunc(ws, deletesRefs) && g.Space().Reaches(core.SlowRewrites) && !g.Full() {
 		return deleteDelay
 	}
 	return 0
@@ -41,9 +41,6 @@ func (m Metastore) Txn(ctx context.Context, ws []core.Write) (core.Reply, error)
 	reply, err := m.Metastore.Txn(ctx, ws)
 	if reply.Outcome == core.NoSpace {
 		m.Gauge.NoteFull()
-	}
-	if reply.Outcome == core.OK && slices.ContainsFunc(ws, deletesRefs) {
-		m.Gauge.noteRefsDeleted()
 	}
 	return reply, err
 }

@@ -23,8 +23,6 @@ const (
 	// needsAuditors is the percentage of etcd's quota from which auditors do not yield: appends would
 	// soon be refused for what they leave undone.
 	needsAuditors = core.RefuseAppends - 10
-	// needsRewrites is the core.Space.Heap from which the pause falls too, to 0 at core.ShortOfMemory.
-	needsRewrites = core.ShortOfMemory - 15
 )
 
 // Yielding is an auditor's metastore. It measures how long point reads take, which every
@@ -68,9 +66,6 @@ func (y *Yielding) Pause() time.Duration {
 	share, space := 1.0, y.Gauge.Space()
 	if space.Reaches(core.RewriteSooner) {
 		share = (needsAuditors - 100*float64(space.InUse)/float64(space.Quota)) / (needsAuditors - core.RewriteSooner)
-	}
-	if space.SpanRows > 0 {
-		share = min(share, float64(core.ShortOfMemory-space.Heap)/(core.ShortOfMemory-needsRewrites))
 	}
 	return time.Duration(max(share, 0) * float64(min(yieldFactor*max(rise, 0), y.AtMost)))
 }

@@ -145,7 +145,7 @@ func (m *Monitor) countRows(ctx context.Context) error {
 
 func (m *Monitor) report() Report {
 	space := m.Space()
-	r := Report{Quota: space.Quota, MostRows: space.MostRows, Heap: space.Heap, Disk: m.Stores.Disk(), Requests: map[string]float64{}}
+	r := Report{Quota: space.Quota, Heap: space.Heap, Disk: m.Stores.Disk(), Requests: map[string]float64{}}
 	r.MostWaitingRows = m.MostWaitingRows
 	if m.MetastoreDisk != nil {
 		r.MetastoreDisk = m.MetastoreDisk()

@@ -41,8 +41,7 @@ type Report struct {
 	// Versioned says whether a store may keep deleted objects as old versions. It lacks those of which that is not known.
 	Versioned map[core.Store]bool `json:"versioned,omitempty"`
 
-	MostRows int64 `json:"most_rows,omitempty"`    // see core.Space; 0 if the rows are not in the process's memory
-	Heap     int64 `json:"heap_percent,omitempty"` // see core.Space
+	Heap int64 `json:"heap_percent,omitempty"` // see core.Space
 
 	MostWaitingRows int64 `json:"most_waiting_rows,omitempty"` // see daemon.Config
 

@@ -29,7 +29,7 @@ var host = slices.Concat(servingPath, []string{
 	"prod/daemon", "prod/daemon/internal/auditlog", "prod/daemon/internal/dryrun", "prod/daemon/internal/records",
 	"prod/daemon/internal/salvage", "prod/daemon/internal/scan", "prod/daemon/internal/scattered", "prod/daemon/internal/tails",
 	"prod/daemon/internal/verify", "prod/budget", "prod/cache", "prod/dirstore", "prod/exec", "prod/mirror", "prod/wiring",
-	"prod/internal/access", "prod/internal/roster", "internal/rowcache", "internal/commands/transfer",
+	"prod/internal/access", "prod/internal/roster", "internal/commands/transfer",
 })
 
 // options are the flags, and the packages whose own seeds run and whose conditions are listed.

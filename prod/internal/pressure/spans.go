@@ -2,7 +2,6 @@ package pressure
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"nova/core"
@@ -10,10 +9,9 @@ import (
 	"nova/core/plan"
 	"nova/internal/wait"
 	"nova/prod/exec"
-	"nova/prod/internal/tenant"
 )
 
-// countEvery is the time between two counts of the span rows. etcd visits each row, and delays writes meanwhile.
+// countEvery is the time between two counts of the span rows. A count visits each row.
 const countEvery = time.Minute
 
 // CountSpanRows keeps core.Space.SpanRows up to date until ctx ends.
@@ -24,7 +22,7 @@ func (g *Gauge) CountSpanRows(ctx context.Context, meta exec.Database) {
 			continue
 		}
 		g.mu.Lock()
-		g.memory.spanRows = rows
+		g.spanRows = rows
 		g.mu.Unlock()
 	}
 }
@@ -43,22 +41,4 @@ func countSpanRows(ctx context.Context, meta exec.Database, s core.Space) (int64
 	}
 	streams, err := count(keys.StreamsRange())
 	return max(refs-streams, 0), err
-}
-
-func (g *Gauge) noteRefsDeleted() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.memory.progress = time.Now()
-}
-
-// AdmitRow returns why there is no memory for an append, or nil. It calls addsRow only while memory is short, and
-// only if the rows are in memory.
-func (g *Gauge) AdmitRow(sender tenant.ID, addsRow func() bool) error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	now, s := time.Now(), g.spaceLocked()
-	if !g.memory.slowsAppends(now, s) || !addsRow() || g.memory.admit(now, s, sender) {
-		return nil
-	}
-	return fmt.Errorf("nothing was appended, so retry when rewrites have made room; %s: %s", shortage(s), moreOwnMemory(s))
 }
