@@ -188,10 +188,3 @@ func (s *Sim) harmedObjectOf(op *core.Op) string {
 	}
 	return ""
 }
-
-// MetDamage reports whether a store has lost or damaged an object in this run, or damaged an answer.
-//
-// Deprecated: It does not say who has met the damage, or where. Use Sim.Excuses.
-func (s *Sim) MetDamage() bool {
-	return s.Count.RequestsOf(AskLose)+s.Count.RequestsOf(AskDamage)+s.Count.Faults[faults.DamagedTail] > 0
-}

@@ -65,8 +65,7 @@
 // backups and each tuning threshold may be off. Every run with backups, two in three, has the gate's
 // handover. One run in thirty has production's dials, and ends with its faults.
 // TestSeedsDrawEveryInput fails if no seed sets some field of a machine's input.
-// One run in six keeps format 1's leases throughout. In
-// every third run, each concurrency limit and page size is either one or its production value.
+// In every third run, each concurrency limit and page size is either one or its production value.
 // Workloads (sim/clients/profile.go) include many small streams, a few large ones, gradually expiring
 // records and bursts of deletions. Request fields also take their edge values (empty, zero, greatest,
 // beyond the tail, malformed), and any record of a batch can be a command.

@@ -42,7 +42,7 @@ func TestNoExcuseAppliesWithoutARecord(t *testing.T) {
 
 // Counts and options say what happened somewhere in a run, and not to whom.
 func TestJudgesDoNotGuessAtFaults(t *testing.T) {
-	guess := regexp.MustCompile(`Count\.Faults\[|RequestsOf\(sim\.Ask(Lose|Damage|Misdate|Retire|Disaster)|Options\.Stragglers|MetDamage\(|Pauses\(\) (>|==) 0`)
+	guess := regexp.MustCompile(`Count\.Faults\[|RequestsOf\(sim\.Ask(Lose|Damage|Misdate|Retire|Disaster)|Options\.Stragglers|Pauses\(\) (>|==) 0`)
 	for _, dir := range []string{"checks", "clients", "internal/oracle", "internal/restores"} {
 		files, err := filepath.Glob(dir + "/*.go")
 		if err != nil || files == nil {

@@ -57,9 +57,6 @@ func (s *Sim) RecordFault(r FaultRecord) *FaultRecord {
 	return &r
 }
 
-// FaultRecords returns the run's records, oldest first. The caller must not change them.
-func (s *Sim) FaultRecords() []*FaultRecord { return s.records }
-
 // lastRecord returns the newest record of one of some causes that fits, or nil. If fits is nil, all do.
 func (s *Sim) lastRecord(causes Cause, fits func(*FaultRecord) bool) *FaultRecord {
 	for _, r := range slices.Backward(s.records) {

@@ -27,7 +27,8 @@ func newTerminal(t *testing.T, flags ...string) terminal {
 		t.Fatal("cannot shorten the file", err)
 	}
 	u.ingest = u.does("", 0, "nova_", "token ingest --prefix logs/ --may append --file", file)
-	u.manager = u.does("", 0, "a token named revoke", "token revoke --prefix logs/ --may manage --file", file)
+	u.does("", 2, "deleting its line", "token revoke --may read --file", file)
+	u.manager = u.does("", 0, "nova_", "token manager --prefix logs/ --may manage --file", file)
 	_, at := daemonOf(t, append([]string{"dev", "--data", t.TempDir(), "--listen", "0", "--tokens", file}, flags...),
 		`--server (\S+)`, `--etcd (\S+)`, `--s3 (\S+)`, `KEY_ID=(\S+)`, `ACCESS_KEY=(\S+)`)
 	u.server, u.cluster = at[0], []string{"--etcd", at[1], "--s3", at[2], "--local-dials"}

@@ -124,7 +124,7 @@ func openBrisk(ctx context.Context, t *testing.T, log *slog.Logger) (*daemon.Clu
 	d.SessionTTL, d.Admission, d.Service = 5000, 6000, 5000
 	d.RequestLife = d.Admission + d.Service + 2*d.Skew
 	d.ReadGrace, d.OrphanGrace = 2*d.RequestLife+20, d.RequestLife+100
-	on, err := demo.OpenLocal(ctx, stack, d, log)
+	on, err := demo.Open(ctx, demo.LocalConfig(stack, d, log))
 	t.Cleanup(func() {
 		if on != nil {
 			on.Close()

@@ -20,6 +20,3 @@ func EmptyHintsRange() (from, end string) { return prefixRange("empty/") }
 // WakeOf stands in place of a stream's id in the retention marker that wakes the marker of its
 // policy. A release without such markers finds no stream of that id, and resolves it.
 func WakeOf(stream uint64) uint64 { return stream | uint64(OnWake) }
-
-// Woken returns the stream of a retention marker, and whether the marker is one of WakeOf.
-func (d Due) Woken() (stream uint64, wakes bool) { return d.is(OnWake) }

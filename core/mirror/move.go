@@ -49,8 +49,6 @@ type Start struct {
 	Receipt string
 	// NewestNonce is that of its newest term, or "" if that is not known. An unused copy needs none.
 	NewestNonce string
-	// Deprecated: CopiedInTerm is ignored. A source that is behind is refused, however it was copied.
-	CopiedInTerm bool
 }
 
 // Fitness says whether a bucket may be used.

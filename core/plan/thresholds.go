@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"nova/core"
-	"nova/core/format"
 )
 
 // This file has the thresholds that are no dials. Each has its own value in production, and shrinks
@@ -32,13 +31,6 @@ func ErasureDelay(d *core.Dials) core.Ms { return cmp.Or(d.ErasureDelay, Between
 // mayPinFor is how long a batch of small chunks may keep bulk slots, or those of an ended chain, from being
 // deleted. Freeing them also takes a round of rewrites.
 func mayPinFor(d *core.Dials) core.Ms { return scaled(d, 30*minute) }
-
-// IsOverdue reports whether a batch marker has been ripe for half the time between two rounds.
-//
-// Deprecated: No duty asks, since quiet streams are always rewritten many at a time.
-func IsOverdue(d *core.Dials, b *format.BatchMarker, now core.Ms) bool {
-	return now-b.Ready >= BetweenRounds(d)/2
-}
 
 // BetweenDamageChecks is how often an auditor checks every damaged object again. A check reads the
 // object, and an operator who has put it back waits for the next one.

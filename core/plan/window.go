@@ -18,7 +18,6 @@ type Candidates struct {
 	Catalog    RefRow   // the catalog row right before Rows; Rev 0: none
 	Rows       []RefRow // span rows of one chain, ascending, from the first that stands
 	Trigger    int64    // rows with fewer live bytes wait for the age cap; 0: take everything
-	Early      bool     // has no effect any more
 	// Reach is how many slots of the chain fit into the fetch cache; 0: no bound. Rows that lie
 	// further apart are not rewritten for their spread, which would cost a request each. Such a chain
 	// is ripened as a whole.

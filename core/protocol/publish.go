@@ -16,7 +16,6 @@ const (
 	SourceGone          // source Source stands in none of its replicas
 	SourceDamaged       // bytes of a source are not what their checksum says, in no replica; Source is -1 where it is not known which
 	Contradiction       // rows, footers and intent do not agree
-	ForeignObject       // not reported any more: see OutputDamaged
 	MidRow              // an output that ends inside a row stands at the key
 	NothingLives        // no chunk outlives the watermark: there is nothing to publish
 	OutputDamaged       // what stands at the key is damaged, or not the output; a source may be the cause

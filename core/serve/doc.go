@@ -14,6 +14,6 @@
 //	star.go      acknowledges the append
 //	absorber.go  makes the records visible
 //
-// Beside it, claims.go makes the star the leader of streams (in format 1: opens.go), notices.go tells
+// Beside it, claims.go makes the star the leader of streams, notices.go tells
 // which descriptors have changed, and roll.go goes on with a new epoch when the running one fails.
 package serve

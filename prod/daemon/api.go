@@ -33,8 +33,6 @@ type (
 	Batcher = ingest.Batcher
 	// BatchLimits bounds what a Batcher gathers.
 	BatchLimits = ingest.BatchLimits
-	// Blobs holds the bytes of chunks until their append is answered.
-	Blobs = ingest.Blobs
 	// Verdict is what Verify found.
 	Verdict = verify.Verdict
 	// Standing counts the rows and objects of a cluster.
@@ -51,8 +49,6 @@ type (
 	DutyWork = auditlog.DutyWork
 	// Deletions is what one duty of one auditor deleted in a few seconds.
 	Deletions = auditlog.Deletions
-	// KeyRange is an object's key, or the keys of neighbouring slots.
-	KeyRange = auditlog.KeyRange
 )
 
 var (
@@ -78,7 +74,6 @@ type RecordsError struct {
 	Err         error
 }
 
-// Error keeps its wording: nova copy and nova stream recover of releases up to 0.9 take the range from it.
 func (e *RecordsError) Error() string {
 	return fmt.Sprintf("records %d to %d of %s: %v", e.First, e.Last, e.Object, e.Err)
 }

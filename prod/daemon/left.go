@@ -21,10 +21,7 @@ type Left struct {
 }
 
 // Hindrance says what keeps the work from being done, or "".
-func (l *Left) Hindrance() string { return l.HindranceFor(nil) }
-
-// HindranceFor is Hindrance with a command that reaches the cluster.
-func (l *Left) HindranceFor(spell remedy.Speller) string {
+func (l *Left) Hindrance(spell remedy.Speller) string {
 	switch {
 	case l.Missing > 0:
 		return fmt.Sprintf("%s missing: %s", human.Count(l.Missing, "slot"), spell.Command("nova lost ls"))

@@ -35,14 +35,9 @@ type Past struct {
 // pastRetries is how many steps may go unanswered before OpenPast gives up. A real restore waits for ever.
 const pastRetries = 30
 
-// OpenPast restores the rows of the time o.Until. Like Restore it needs only one standard bucket. Their
-// objects may be deleted once the time has left the undo window: HoldPast prevents that.
-func OpenPast(ctx context.Context, c Config, o RestoreOptions) (*Past, error) {
-	return HoldPast(ctx, c, o, Hold{})
-}
-
-// HoldPast is OpenPast, and keeps the time recoverable until Release, or for Hold.For after Close.
-func HoldPast(ctx context.Context, c Config, o RestoreOptions, h Hold) (*Past, error) {
+// OpenPast restores the rows of the time o.Until. Like Restore it needs only one standard bucket. It keeps that time
+// recoverable until Release, or for Hold.For after Close.
+func OpenPast(ctx context.Context, c Config, o RestoreOptions, h Hold) (*Past, error) {
 	p, err := openPast(ctx, c, &o)
 	if err != nil {
 		return nil, err

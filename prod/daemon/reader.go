@@ -122,13 +122,6 @@ func (t *Trimmed) Unwrap() error { return ReasonError(serve.Trimmed) }
 // FirstInMemory is the record of a stream from which on ReadRecent needs no store; 0 if there is none.
 func (s *Star) FirstInMemory(id uint64) uint64 { return s.recent.FirstInMemory(id) }
 
-// ReadRecent is Read for what a star of this process has acknowledged last, whether it is
-// absorbed or not. It returns where it began if the star does not have that record any more: then
-// Read finds it.
-func (s *Session) ReadRecent(ctx context.Context, star *Star, id, from, end uint64, f func(*Record) error) (next uint64, err error) {
-	return s.readRecent(ctx, Unabsorbed{Star: star, Stream: id}, from, end, f)
-}
-
 func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64, f func(*Record) error) (next uint64, err error) {
 	for next = from; next < end; {
 		chunks := u.Star.recent.Find(u.Stream, next)

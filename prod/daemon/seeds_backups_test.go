@@ -309,7 +309,7 @@ func (s *clusterSeed) readPast() {
 	o.Until = oneOf(s, "time", then, then, then, then, then, 0, 1, then+3_600_000)
 	defer s.unchanged()()
 	s.query(func(ctx context.Context) error {
-		p, err := HoldPast(ctx, s.config, o, hold)
+		p, err := OpenPast(ctx, s.config, o, hold)
 		outside, isOutside := errors.AsType[*OutsideError](err)
 		if isOutside {
 			s.expect(outside.At == o.Until && o.Until < outside.Earliest && outside.Earliest <= then, "only a time before all backups is outside: %v", err)
@@ -346,7 +346,7 @@ func (s *clusterSeed) readPast() {
 
 // holdThroughOutage requires that a hold is renewed once its bucket is back.
 func (s *clusterSeed) holdThroughOutage(o RestoreOptions, hold Hold) {
-	p, err := HoldPast(s.Context(), s.config, o, hold)
+	p, err := OpenPast(s.Context(), s.config, o, hold)
 	s.must(err)
 	defer p.Close()
 	bringBack := s.takeDown(oneOf(s, "bucket", s.config.Buckets[core.Standard]...))

@@ -52,7 +52,7 @@ func TestSeedsOfARecoveryAfterAClockWasAhead(t *testing.T) {
 		}))
 		s.config.Clock = nil
 		s.once(func(ctx context.Context) error {
-			p, err := OpenPast(ctx, s.config, o)
+			p, err := OpenPast(ctx, s.config, o, Hold{})
 			s.must(err)
 			defer p.Close()
 			in, err := p.Session.Info(ctx, s.streams[0].id)

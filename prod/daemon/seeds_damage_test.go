@@ -196,7 +196,7 @@ func (s *clusterSeed) listMissing() {
 			return err
 		}
 		for _, m := range all {
-			s.expect(m.Row != "" || strings.Contains(left[m.Slots.Star].Hindrance(), "missing"), "%+v hinders no star", m)
+			s.expect(m.Row != "" || strings.Contains(left[m.Slots.Star].Hindrance(nil), "missing"), "%+v hinders no star", m)
 		}
 		return c.DamagedObjects(ctx, func(d DamagedObject) error {
 			s.expect(s.originals[core.Obj{Store: d.Bad[0], Key: d.Object}] != "", "an intact object is listed: %v", d)

@@ -55,7 +55,7 @@ func (s *clusterSeed) readPastWithoutSlots() {
 		}
 	}
 	s.query(func(ctx context.Context) error {
-		p, err := OpenPast(ctx, s.config, o)
+		p, err := OpenPast(ctx, s.config, o, Hold{})
 		if err != nil {
 			return err
 		}

@@ -83,7 +83,7 @@ func (s *clusterSeed) countSlots(ctx context.Context, session *Session) error {
 		}
 	}
 	left, err := session.LeftOf(ctx, "s0")
-	s.expect(err != nil || int(left.Slots) >= len(slots) && (left.Hindrance() == "" || len(s.originals) > 0), "%v count as %+v", slots, left)
+	s.expect(err != nil || int(left.Slots) >= len(slots) && (left.Hindrance(nil) == "" || len(s.originals) > 0), "%v count as %+v", slots, left)
 	return err
 }
 
@@ -292,7 +292,7 @@ func (s *clusterSeed) parkAndPutBack() {
 			return err
 		}
 		left, failed := session.LeftOf(ctx, "s0")
-		s.expect(unlisted == 0 && (left.Parked > 0) == (left.Hindrance() != ""), "%d markers are not listed; %+v", unlisted, left)
+		s.expect(unlisted == 0 && (left.Parked > 0) == (left.Hindrance(nil) != ""), "%d markers are not listed; %+v", unlisted, left)
 		u, err := session.Unpark(ctx, admin.Unparking{})
 		s.expect(err != nil || len(s.rows(keys.ParkRange())) == int(u.Stays) && (u.Stays == 0 || s.disturbed()), "markers stay parked")
 		s.expectBackup(ctx, session.c, err == nil && u.PutBack > 0)

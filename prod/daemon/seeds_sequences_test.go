@@ -176,7 +176,7 @@ func (s *sequenceSeed) recoverPast() {
 	o.Until = then.at
 	defer s.unchanged()()
 	s.change(60, func(ctx context.Context) error {
-		p, err := OpenPast(ctx, s.config, o)
+		p, err := OpenPast(ctx, s.config, o, Hold{})
 		if err != nil && WallClock()-then.at > s.config.Dials.ReadGrace {
 			return s.refusal(err, "outside the undo window")
 		} else if err != nil {

@@ -99,15 +99,10 @@ type machineRun struct {
 // of the machine is in flight, except reads and deletes that share a request with
 // those of others. A server may still work on a request that was cancelled.
 func (d *Driver) Run(ctx context.Context, m core.Machine) error {
-	return d.RunWithWitness(ctx, m, nil)
+	return d.RunGuarded(ctx, m, nil, nil)
 }
 
-// RunWithWitness is Run, with a witness that sees every turn; nil is none.
-func (d *Driver) RunWithWitness(ctx context.Context, m core.Machine, w Witness) error {
-	return d.RunGuarded(ctx, m, w, nil)
-}
-
-// RunGuarded is RunWithWitness, with a guard that may withhold effects; nil is none.
+// RunGuarded is Run, with a witness that sees every turn and a guard that may withhold effects. Either may be nil.
 func (d *Driver) RunGuarded(ctx context.Context, m core.Machine, w Witness, g Guard) (err error) {
 	if w != nil {
 		defer func() { w.Ended(err) }()

@@ -60,7 +60,7 @@ func TestWitness(t *testing.T) {
 		defer d.Close()
 		n = &notebook{}
 		defer func() { fell = recover() }()
-		if err := d.RunWithWitness(context.Background(), m, n); err != nil && !errors.Is(err, ErrBrokenMachine) {
+		if err := d.RunGuarded(context.Background(), m, n, nil); err != nil && !errors.Is(err, ErrBrokenMachine) {
 			t.Error(err)
 		}
 		return n, nil

@@ -63,10 +63,6 @@ func TestAReadGoesOnBehindAProxyBetweenServers(t *testing.T) {
 				return packed.Bytes()
 			})
 		}),
-		"an older server": func(r *http.Request, leader http.RoundTripper) (*http.Response, error) {
-			r.Header.Del("Nova-Pieces")
-			return leader.RoundTrip(r)
-		},
 	} {
 		for _, m := range []s2.Media{s2.Events, s2.Session, s2.Text, s2.Lines} {
 			runSimulated(t, name+"/"+m.ContentType(), func(t *testing.T) {
@@ -111,7 +107,6 @@ func TestAReadThatLacksItsEndFails(t *testing.T) {
 	}
 }
 
-// A server of release 0.11 passes all headers of its client on, and would pass pieces back.
 func TestOnlyTheSenderCanAskForPieces(t *testing.T) {
 	for sender, asks := range map[string][]string{"b": {"", "1", "true", "a"}, "": {"", "1", "a", "b"}} {
 		for _, value := range asks {

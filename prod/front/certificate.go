@@ -17,13 +17,6 @@ import (
 // of its life: short-lived ones are renewed later.
 const warnBefore = 7 * 24 * time.Hour
 
-// Certificate makes a server's TLS of a certificate and its key. The files are read again when
-// they change. A certificate that is not valid replaces none that is.
-func Certificate(cert, key string, log *slog.Logger) (*tls.Config, error) {
-	config, _, err := WatchedCertificate(cert, key, log)
-	return config, err
-}
-
 // WatchedCertificate is Certificate, and also returns a function that is like Tokens.Watch. That also
 // logs and reports a certificate that has expired, or soon will.
 func WatchedCertificate(cert, key string, log *slog.Logger) (_ *tls.Config, watch func(context.Context, func(error)), _ error) {

@@ -231,7 +231,7 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 // logFailure tells the operator of an error that is not the client's. The query stays out: a
 // proxy before the star may want a secret there.
 func (h *handler) logFailure(r *http.Request, err error) {
-	askedAgain := forward.DidNothing(err) && (forward.SenderRepeats(r) || h.Ending.Err() != nil)
+	askedAgain := forward.DidNothing(err) && (forward.IsForwarded(r) || h.Ending.Err() != nil)
 	if askedAgain || s2.HasCode(err, s2.CodeServerDraining) { // These only send the request elsewhere.
 		return
 	}

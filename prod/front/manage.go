@@ -37,13 +37,6 @@ func (h *handler) readJSON(r *http.Request) ([]byte, error) {
 	return body, err
 }
 
-// CheckChange returns nil.
-//
-// Deprecated: every field of a stream's configuration can be changed.
-func CheckChange(_, _ s2.StreamConfig) error {
-	return nil
-}
-
 // basin returns the basin that a request's path names, if its sender may do so with it.
 func (h *handler) basin(r *http.Request, allOf ...s2.Op) (string, Rights, error) {
 	rights, err := h.Authenticate(r)

@@ -11,17 +11,6 @@ import (
 	"nova/internal/testkit/steptest"
 )
 
-// linkKind is what the link between the servers does to every request. It excuses no failure.
-type linkKind int
-
-const (
-	plainLink linkKind = iota
-	dropsTrailers
-	// olderServer hides the request for pieces. The leader then sees a forwarder of release 0.11, and the
-	// forwarder such a leader.
-	olderServer
-)
-
 // linkFault is what happens to a forwarded request.
 type linkFault struct {
 	breaks  int  // after so many reads of the answer, plus 1; 0: never
@@ -60,9 +49,6 @@ func (s *seed) RoundTrip(r *http.Request) (answer *http.Response, err error) {
 	if s.ask(r.Context(), "dial") != nil {
 		return nil, steptest.ErrFault
 	}
-	if s.linkKind == olderServer {
-		r.Header.Del("Nova-Pieces")
-	}
 	header := http.Header{}
 	if f.status == 0 || f.afterwards {
 		if answer, err = s.stars.RoundTrip(r); err != nil {
@@ -85,9 +71,6 @@ func (s *seed) RoundTrip(r *http.Request) (answer *http.Response, err error) {
 	body := &linkBody{ReadCloser: answer.Body, piece: s.piece, breaks: f.breaks, end: io.ErrUnexpectedEOF}
 	if f.cleanly && answer.Header.Get("Nova-Pieces") != "" { // Only an answer in pieces can show that.
 		body.end = io.EOF
-	}
-	if s.linkKind == dropsTrailers {
-		answer = new(*answer) // The transport adds trailers to the original.
 	}
 	answer.Body = body
 	return answer, nil

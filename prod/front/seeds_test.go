@@ -118,7 +118,6 @@ type seed struct {
 	term          context.Context // ends with the next move
 	endTerm       func()
 	impaired      time.Time // until when a server stops, or lacks memory
-	linkKind      linkKind
 	link          linkFault // for the next forwarded request
 	piece         int       // the most bytes that the link delivers at once
 	open          int       // streams
@@ -157,7 +156,6 @@ func newSeed(c *steptest.Case) *seed {
 	s.term, s.endTerm = context.WithCancel(c.Context())
 	s.store.Latency = steptest.Pick(c, "latency", 0, 50*time.Millisecond)
 	s.piece, s.limits = steptest.Pick(c, "piece", 1<<20, 19), s.drawLimits()
-	s.linkKind = steptest.Pick(c, "link", dropsTrailers, plainLink, olderServer)
 	config := s2.BasinConfig{CreateStreamOnAppend: true, CreateStreamOnRead: true}
 	if s.Below("encrypted", 3) == 2 {
 		s.key, config.StreamCipher = &s2.EncryptionKey{1}, new(s2.AES256GCM)

@@ -131,11 +131,11 @@ func writeCertificate(t *testing.T, serial int64, cert, key file) {
 func TestCertificatesAreReadAgain(t *testing.T) {
 	t.Parallel()
 	cert, key := newFile(t, "cert.pem"), newFile(t, "key.pem")
-	if _, err := front.Certificate(cert.path, key.path, nil); err == nil {
+	if _, _, err := front.WatchedCertificate(cert.path, key.path, nil); err == nil {
 		t.Error("there is no file")
 	}
 	writeCertificate(t, 1, cert, key)
-	config, err := front.Certificate(cert.path, key.path, slog.New(slog.DiscardHandler))
+	config, _, err := front.WatchedCertificate(cert.path, key.path, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

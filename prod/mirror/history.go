@@ -128,12 +128,6 @@ func (h History) Newest() Done {
 	return cmp.Or(first(h.Copies, func(d Done) bool { return !d.SameDisk && !d.Volatile }), h.last())
 }
 
-// Newest is History.Newest of a store.
-func Newest(ctx context.Context, s *s3store.Store) (Done, error) {
-	h, err := ReadHistory(ctx, s)
-	return h.Newest(), err
-}
-
 func now() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 
 // failureSuffix ends the keys of a target's failures.

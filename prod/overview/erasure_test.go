@@ -75,7 +75,7 @@ func (b *bench) hold(lasts time.Duration) {
 	o.Until = daemon.WallClock()
 	c := daemon.Config{S3: b.config.S3, Buckets: b.config.Buckets, Dials: b.config.Dials, Log: b.cluster.Log, Unprobed: true}
 	about := daemon.Recovery{At: o.Until, Basin: "b", Stream: "n", ToBasin: "b", ToStream: "back"}
-	past, err := daemon.HoldPast(b.ctx, c, o, daemon.Hold{For: lasts, About: about})
+	past, err := daemon.OpenPast(b.ctx, c, o, daemon.Hold{For: lasts, About: about})
 	b.must(err)
 	past.Close()
 }

@@ -101,13 +101,6 @@ func nameOf(basin, stream string) string {
 	return human.Quote(basin + "/" + stream)
 }
 
-// AbortCommand returns the command that gives up a recovery. Its prefix goes before the names of its streams.
-//
-// Deprecated: that command deletes records when it is pasted, so no message prints it.
-func AbortCommand(spell remedy.Speller, r daemon.Recovery) string {
-	return recoverCommand(spell, r, "--abort")
-}
-
 // recoverCommand returns the command that resumes a recovery, with some further flags.
 func recoverCommand(spell remedy.Speller, r daemon.Recovery, flags ...string) string {
 	words := append([]string{spell.Command("nova basin recover")}, flags...)

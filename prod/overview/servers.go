@@ -10,7 +10,7 @@ import (
 	"nova/prod/internal/roster"
 )
 
-// Server is a running process with stars. Those of releases before 0.6 are not listed.
+// Server is a running process with stars.
 type Server struct {
 	Name     string  `json:"name"` // of its first star
 	URL      string  `json:"url"`

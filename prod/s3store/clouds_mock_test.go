@@ -179,7 +179,7 @@ func (m *mockCloud) open(t *testing.T) *s3store.Store {
 	if m.scheme == "gs" {
 		c.Cloud, err = google.Connect(t.Context(), m.store.URL, m)
 	} else {
-		c.Cloud, err = azure.Connect(t.Context(), m.store.URL+"/account", m)
+		c.Cloud, err = azure.Connect(t.Context(), "", m.store.URL+"/account", m)
 	}
 	must(t, err)
 	return connect(t, c, s3store.Bucket{Name: "bucket"})

@@ -30,7 +30,7 @@ func cloudStore(t *testing.T, scheme string, c s3store.Config, h http.HandlerFun
 	if scheme == "gs" {
 		c.Cloud, err = google.Connect(t.Context(), srv.URL, nil)
 	} else {
-		c.Cloud, err = azure.Connect(t.Context(), srv.URL, nil)
+		c.Cloud, err = azure.Connect(t.Context(), "", srv.URL, nil)
 	}
 	must(t, err)
 	return connect(t, c, s3store.Bucket{Name: "bucket"})

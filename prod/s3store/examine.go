@@ -19,10 +19,8 @@ type Need struct {
 
 // Examine is a thorough Probe of a server, for people. It returns every check that was run, in a fixed
 // order, and repeats the race of creates.
-func (s *Store) Examine(ctx context.Context) (needs []Need) { return s.ExamineFor(ctx, nil) }
-
-// ExamineFor is Examine, but judges the bucket's rules by what they do to some clusters, if any are given.
-func (s *Store) ExamineFor(ctx context.Context, clusters []format.Cluster) (needs []Need) {
+// It judges the bucket's rules by what they do to some clusters, if any are given.
+func (s *Store) Examine(ctx context.Context, clusters []format.Cluster) (needs []Need) {
 	const lanes, racesPerLane = 10, 10
 	p := &probe{s: s, ctx: ctx, findings: &findings{judged: clusters, thorough: true}}
 	defer p.cleanUp()

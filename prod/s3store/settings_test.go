@@ -144,7 +144,7 @@ func TestACheckWarnsOfTheDefaultClass(t *testing.T) {
 			}
 			return isFirstObject
 		})
-		for _, need := range s.Examine(t.Context()) {
+		for _, need := range s.Examine(t.Context(), nil) {
 			must(t, need.Err)
 		}
 		if got := log.saying("storage class"); got != min(len(says), 1) || (says != "" && log.saying(says) != 1) {

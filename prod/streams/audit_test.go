@@ -18,10 +18,6 @@ type behindProxy struct{ http.Handler }
 func (p behindProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.RemoteAddr = "proxy:1"
 	r.Header.Add("X-Forwarded-For", "192.0.2.7")
-	if r.URL.Path == "/v1/trim" { // It passes on what the client claims.
-		r.Header.Set("Nova-Forwarded", "1")
-		r.Header.Set("Nova-Client", "192.0.2.8:1")
-	}
 	p.Handler.ServeHTTP(w, r)
 }
 

@@ -78,7 +78,7 @@ func testEmptyStreamsLeaveNothing(t *testing.T) {
 	star.Kill()
 	f.audit()
 	f.awaitNoRows("stream/", "due/retention/", "due/denorm/", "due/gc/", "due/orphan/", "due/reap/", "due/trimcheck/", "due/teardown/",
-		"name/", "writer/", "trim/", "ref/", "empty/", "lease/stream/", "sched/", "park/")
+		"name/", "writer/", "trim/", "ref/", "empty/", "sched/", "park/")
 	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(time.Second) { // The dead star's fences go last.
 		v, err := f.cluster.Verify(t.Context(), daemon.VerifyOptions{})
 		if err == nil && v.OK && v.Standing.Objects+v.Standing.Uploads == 0 {

@@ -145,11 +145,6 @@ func (s *Service) misplaced(ctx context.Context, view *roster.View, star *daemon
 	ctx, cancel := context.WithTimeout(ctx, knownFor)
 	defer cancel()
 	stars, _ := s.stars(ctx) // Without them there is no candidate.
-	for _, other := range stars {
-		if other.URL != "" && view.At(other.URL) == nil { // An older release would pass the move on to its clients.
-			return nil
-		}
-	}
 	var among [core.Classes][]candidate
 	for class := range core.Class(core.Classes) {
 		if all := s.candidates(view, stars, class); isUneven(all, view.Self.Leads) {

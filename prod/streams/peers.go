@@ -21,7 +21,7 @@ const (
 	starsAtMost = 1000
 )
 
-// chain is where a stream is led. In format 1 the epoch is 0: the star holds the stream's lease.
+// chain is where a stream is led.
 type chain struct {
 	star  string
 	epoch uint64
@@ -92,8 +92,8 @@ func (s *Service) isOpen(ctx context.Context, c chain) (bool, error) {
 	p.mu.Lock()
 	open, known := p.open[c]
 	p.mu.Unlock()
-	if known || c.epoch == 0 {
-		return open || c.epoch == 0, nil
+	if known {
+		return open, nil
 	}
 	rows, err := s.Session.Get(ctx, keys.ChainHead(c.star, c.epoch))
 	if err != nil {

@@ -36,9 +36,7 @@ type candidate struct {
 // they are those of the other.
 func (s *Service) candidates(view *roster.View, stars map[string]format.Star, class core.Class) []candidate {
 	var ofClass, others []candidate
-	served := false // by a star of a release before 0.6
 	for name, star := range stars {
-		served = served || star.Class == class && view.At(star.URL) == nil
 		if !view.TakesStreams(star.URL) || star.URL != view.Self.URL && s.peers.hasRefused(star.Process) {
 			continue
 		}
@@ -50,7 +48,7 @@ func (s *Service) candidates(view *roster.View, stars map[string]format.Star, cl
 			others = append(others, c)
 		}
 	}
-	if ofClass == nil && !served {
+	if ofClass == nil {
 		ofClass = others
 	}
 	slices.SortFunc(ofClass, func(a, b candidate) int { return strings.Compare(a.name, b.name) })

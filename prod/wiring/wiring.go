@@ -168,7 +168,7 @@ func (p *Process) startServer(ctx context.Context, on *daemon.Cluster, r Roles) 
 		return err
 	}
 	on.CheckPeers(p.url, r.API.Stars)
-	p.join(ctx) // Before the stars register: one without a row counts as of an older release.
+	p.join(ctx) // Before the stars register: no server accepts requests from one without a row.
 	if err := p.startStars(); err != nil {
 		return err
 	}

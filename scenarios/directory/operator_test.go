@@ -16,7 +16,7 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// operating is a server with buckets, on an embedded etcd or on PostgreSQL, and its operator.
+// operating is a server with buckets, on Pebble or on PostgreSQL, and its operator.
 type operating struct {
 	*rig
 	stores  *fleet.Fleet

@@ -179,8 +179,6 @@ func TestWhatEarlierReleasesHaveMovedCopiedOrRestoredStarts(t *testing.T) {
 					o.startsTwice(3, moved...)
 				case "moved", "restored":
 					o.refusesStart(isRefused, old...)
-					o.nova = earlier // It reads the terms of this one.
-					o.startsTwice(6, bucket...)
 				}
 			})
 		}

@@ -41,7 +41,7 @@ func (l Life) runWithDeploys() Report {
 	d := l.beginDeploys()
 	d.startFirst(d.drawFirstStart())
 	for i := range 4 {
-		act := pick(d.rng, d.deploy, d.deploy, d.deploy, d.deploy, d.deploy, d.deployWrongly, d.deployWrongly, d.delayOneRequest, d.slowListings)
+		act := pick(d.rng, d.deploy, d.deploy, d.deploy, d.deploy, d.deploy, d.deployUpgrade, d.deployWrongly, d.deployWrongly, d.delayOneRequest, d.slowListings)
 		if d.net.has(fmt.Sprint("deploy ", i+1)) {
 			act()
 		}
@@ -220,7 +220,7 @@ func (d *deploys) loseTheServer() {
 // isStarting reports whether a process may be about to serve without a question.
 func (p *process) isStarting() bool {
 	why := p.waitsFor()
-	return !p.serves.Load() && (why == "" || strings.Contains(why, "restoring the cluster") && !strings.Contains(why, "another"))
+	return !p.serves.Load() && (why == "" || p.isUpgrading() || strings.Contains(why, "restoring the cluster") && !strings.Contains(why, "another"))
 }
 
 // triesAgain reports whether a process pauses before it repeats a start that has failed.

@@ -118,7 +118,7 @@ func TestAHeldTimeOutlastsTheBackupThatWasRead(t *testing.T) {
 		var o daemon.RestoreOptions
 		var held keys.Backup
 		o.Until, o.Progress = now(), func(p restore.Report) { held = p.Backup }
-		first := must(daemon.HoldPast(ctx, r.config(&process{name: "first"}), o, daemon.Hold{For: time.Minute}))
+		first := must(daemon.OpenPast(ctx, r.config(&process{name: "first"}), o, daemon.Hold{For: time.Minute}))
 		var stalled atomic.Bool
 		o.Progress = func(p restore.Report) {
 			if p.Phase == restore.Finished && p.Backup != held && !stalled.Swap(true) {
@@ -131,7 +131,7 @@ func TestAHeldTimeOutlastsTheBackupThatWasRead(t *testing.T) {
 				q.Key += "-absent"
 			}
 		})))
-		second, err := daemon.OpenPast(ctx, r.config(p), o)
+		second, err := daemon.OpenPast(ctx, r.config(p), o, daemon.Hold{})
 		if err == nil {
 			second.Close()
 		}
@@ -161,7 +161,7 @@ func (r *run) readPast(in, name string, at core.Ms) (records []s2.SequencedRecor
 	defer cancel()
 	var o daemon.RestoreOptions
 	o.Until = at
-	past, err := daemon.OpenPast(ctx, r.config(&process{name: "recover"}), o)
+	past, err := daemon.OpenPast(ctx, r.config(&process{name: "recover"}), o, daemon.Hold{})
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,11 @@ func TestTheReadmesSetupsServeAnotherMachineOverTLS(t *testing.T) {
 				servers = append(servers, s.machineBesidePostgres())
 			}
 			for _, m := range servers {
-				s.start(m, s.onPostgres(command{args: strings.Fields(inFolders.Replace(serve))}))
+				c := s.onPostgres(command{args: strings.Fields(inFolders.Replace(serve))})
+				if !strings.Contains(serve, "--bucket") { // This machine has no store.
+					c.env = append(c.env, fleet.WithoutStore)
+				}
+				s.start(m, c)
 			}
 			s.serves(servers...)
 

@@ -222,9 +222,13 @@ func (s *shipped) awaitReady(m *fleet.Machine) (url string, _ http.RoundTripper)
 // serves appends to one stream through each machine in turn. Only one can lead it, so the others forward.
 func (s *shipped) serves(machines ...*fleet.Machine) {
 	s.t.Helper()
+	patience := fleet.NoRetries
+	if s.release != "" { // The stars of killed servers are still registered.
+		patience = time.Minute
+	}
 	for _, m := range slices.Concat(machines, machines) {
 		url, transport := s.awaitReady(m)
-		c, err := client.New(url, client.Token(s.token), client.Over(transport), client.Patience(fleet.NoRetries))
+		c, err := client.New(url, client.Token(s.token), client.Over(transport), client.Patience(patience))
 		s.must(err)
 		stream := c.Stream(client.DefaultBasin, "shipped")
 		if s.records == 0 {

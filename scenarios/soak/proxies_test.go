@@ -25,24 +25,20 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// Behind each real proxy, with its plainest configuration, nova stream append stores exactly what it is given. So do
-// those of releases 0.10 and 0.11. Behind Traefik, only the server's Via protects that of 0.10.
+// Behind each real proxy, with its plainest configuration, nova stream append stores exactly what it is given.
 func TestRecordsPassPlainProxiesUnchanged(t *testing.T) {
 	tier.Soak(t)
 	nova := novabin.Current(t)
-	binaries := map[string]novabin.Binary{"current": nova, "0.10": novabin.Release(t, novabin.Workers), "0.11": novabin.Release(t, novabin.Exec)}
 	for _, program := range fleet.PlainProxies {
 		t.Run(program, func(t *testing.T) {
 			f, server := plainServer(t)
 			url := f.PlainProxy(program, server)
 			must(t, server.Start(nova))
 			awaitRoute(t, url)
-			for name, binary := range binaries {
-				p := commandProducer{binary, url, f.Client(time.Minute, server)}
-				t.Run(name+"/uploads", p.uploads)
-				t.Run(name+"/slow pipe", p.slowPipe)
-				t.Run(name+"/two writers", p.twoWriters)
-			}
+			p := commandProducer{nova, url, f.Client(time.Minute, server)}
+			t.Run("uploads", p.uploads)
+			t.Run("slow pipe", p.slowPipe)
+			t.Run("two writers", p.twoWriters)
 			server.Stop()
 		})
 	}

@@ -169,29 +169,6 @@ func TestEtcdIsLost(t *testing.T) {
 	d.finish()
 }
 
-func TestEtcdIsLostAfterAnUpgrade(t *testing.T) {
-	tier.Soak(t)
-	t.Parallel()
-	nova := novabin.Current(t)
-	d := newDisaster(t, novabin.Release(t, novabin.Format1))
-	stop := d.work()
-	d.nova = nova
-	for _, p := range d.processes {
-		p.Restart(nova)
-	}
-	d.work()()
-	d.run(false, "nova upgrade", "backup", "now", localDials)
-	if n := d.Rows("stamp") + d.Rows("change/"); n > 0 {
-		t.Errorf("format 1 has %d rows of the change log", n)
-	}
-	d.run(true, "format 3", "upgrade", localDials)
-	stop()
-	for round := range *lossRounds {
-		d.lose(round, 5*time.Second)
-	}
-	d.finish()
-}
-
 func (d *disaster) saveSnapshot() (path string) {
 	r, err := d.Etcd.Snapshot(d.t.Context())
 	d.must(err)

@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -14,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/poll"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
@@ -41,16 +39,8 @@ func expectAppends(t *testing.T, load *fleet.Load) {
 func TestPostgresPeerAddressLeadsToAnotherCluster(t *testing.T) {
 	tier.Soak(t)
 	t.Parallel()
-	t.Run("this release", func(t *testing.T) { forwardToAnotherCluster(t, "") })
-	if tier.Selected("soak") {
-		t.Run("an earlier release", func(t *testing.T) { forwardToAnotherCluster(t, novabin.Release(t, novabin.Postgres)) })
-	}
-}
-
-// forwardToAnotherCluster runs the other cluster with a release; "": with today's binary.
-func forwardToAnotherCluster(t *testing.T, release novabin.Binary) {
 	other := newTrio(t)
-	other.must(other.servers[0].Start(cmp.Or(release, other.nova)))
+	other.must(other.servers[0].Start(other.nova))
 	theirs := other.NewLoad(other.Client(time.Minute, other.servers[0]), 1)
 	for name, postgres := range map[string]bool{"PostgreSQL": true, "etcd": false} {
 		t.Run(name, func(t *testing.T) {
@@ -192,30 +182,4 @@ func TestPostgresStreamsStayTogetherOnRequest(t *testing.T) {
 	if slots := c.servers[1].Requests()["PUT slot"]; slots > 0 || c.servers[1].Metric("nova_forwarded_requests_total") < streams {
 		t.Errorf("the younger server has written %d slots, and should only forward", slots)
 	}
-}
-
-// Servers of the last release name no sender, and check none.
-func TestPostgresForwardsBetweenReleases(t *testing.T) {
-	tier.Soak(t)
-	t.Parallel()
-	c := newTrio(t)
-	old, upgraded := c.servers[0], c.servers[1]
-	release := novabin.Release(t, novabin.Postgres)
-	c.must(old.Start(release))
-	c.start(upgraded)
-	load := c.NewLoad(c.Client(time.Minute, old), 4)
-	through := func(s *fleet.Process) {
-		load.ReadFrom(c.Client(time.Minute, s))
-		expectAppends(t, load)
-	}
-	through(upgraded)
-	old.Stop()
-	through(upgraded)
-	c.must(old.Start(release))
-	before := old.Metric("nova_star_slots_committed_total")
-	through(old)
-	if upgraded.Metric("nova_forwarded_requests_total") < 20 || old.Metric("nova_star_slots_committed_total") != before {
-		t.Error("the appends were not forwarded in both directions")
-	}
-	c.must(load.ReadBack(4))
 }

@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -13,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -138,52 +136,37 @@ func (s *served) useBoth(h *history.History, stream string, servers ...*fleet.Pr
 func TestATakeoverOfAServerWithoutTheFlag(t *testing.T) {
 	tier.Soak(t)
 	const outlasts = "it ran without --take-over"
-	for _, test := range []struct {
-		release, commit string
-		hindrances      []hindrance
-		says            string
-	}{
-		{"this release", "", []hindrance{busy, frozen, cutOff}, outlasts},
-		{"0.6", novabin.Directory, []hindrance{busy, frozen, cutOff}, outlasts},
-		{"0.5", novabin.Postgres, []hindrance{busy, frozen, cutOff}, outlasts},
-		{"0.4", novabin.Format3, []hindrance{busy}, "release 0.4 or older"},
-	} {
-		var release novabin.Binary
-		if test.commit != "" {
-			release = novabin.Release(t, test.commit)
-		}
-		for _, hindered := range test.hindrances {
-			t.Run(test.release+"/"+hindered.name, func(t *testing.T) {
-				s := newServed(t)
-				old := s.server
-				s.must(old.Start(cmp.Or(release, s.nova)))
-				load := s.load()
-				load.ReadFrom(s.Client(fleet.NoRetries, old))
-				stopLoad := func() {}
-				if hindered.name != cutOff.name { // A star whose appends fail answers no tail anyway.
-					stopLoad = load.Offer(20)
-				}
-				end, began := hindered.begin(old), time.Now()
-				if hindered.name == cutOff.name && !s.answersTail(old, "load/0") {
-					t.Fatal("the old server answers no tail even before the takeover")
-				}
-				next := s.takeOver(1)
-				c := s.Client(time.Minute, next)
-				s.must(c.Stream(client.DefaultBasin, "new").Create(t.Context(), s2.StreamConfig{}))
-				t.Logf("replaced after %v", time.Since(began).Round(time.Second))
-				if end(); s.answersTail(old, "load/0") {
-					t.Error("the old server answers a tail after its successor's first change")
-				}
-				if log := s.logOf(next); !strings.Contains(log, test.says) {
-					t.Errorf("the restore does not say %q:\n%s", test.says, log)
-				}
-				old.Kill()
-				stopLoad()
-				load.ReadFrom(c)
-				s.must(load.ReadBack(4))
-				s.run(true, "every invariant holds", "verify", "--data", fmt.Sprint(s.dir, 1))
-			})
-		}
+	for _, hindered := range []hindrance{busy, frozen, cutOff} {
+		t.Run(hindered.name, func(t *testing.T) {
+			s := newServed(t)
+			old := s.server
+			s.must(old.Start(s.nova))
+			load := s.load()
+			load.ReadFrom(s.Client(fleet.NoRetries, old))
+			stopLoad := func() {}
+			if hindered.name != cutOff.name { // A star whose appends fail answers no tail anyway.
+				stopLoad = load.Offer(20)
+			}
+			end, began := hindered.begin(old), time.Now()
+			if hindered.name == cutOff.name && !s.answersTail(old, "load/0") {
+				t.Fatal("the old server answers no tail even before the takeover")
+			}
+			next := s.takeOver(1)
+			c := s.Client(time.Minute, next)
+			s.must(c.Stream(client.DefaultBasin, "new").Create(t.Context(), s2.StreamConfig{}))
+			t.Logf("replaced after %v", time.Since(began).Round(time.Second))
+			if end(); s.answersTail(old, "load/0") {
+				t.Error("the old server answers a tail after its successor's first change")
+			}
+			if log := s.logOf(next); !strings.Contains(log, outlasts) {
+				t.Errorf("the restore does not say %q:\n%s", outlasts, log)
+			}
+			old.Kill()
+			stopLoad()
+			load.ReadFrom(c)
+			s.must(load.ReadBack(4))
+			s.run(true, "every invariant holds", "verify", "--data", fmt.Sprint(s.dir, 1))
+		})
 	}
 }
 

@@ -1,6 +1,8 @@
 package soak
 
 import (
+	"io"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -12,106 +14,121 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// Two stars and two auditors of each older release are rolled forward, back and forward, and switched.
-// Meanwhile clients append, and create, trim, configure and delete streams.
-func TestRollingUpgrade(t *testing.T) {
-	tier.Soak(t)
-	t.Run(novabin.Format1, func(t *testing.T) { rollAndSwitch(t, novabin.Format1, "format 3: upgrade nova", true) })
-	t.Run(novabin.Format2, func(t *testing.T) { rollAndSwitch(t, novabin.Format2, "is in format 3", true) })
-	for _, release := range []string{novabin.Format3, novabin.Postgres, novabin.Directory, novabin.Guard, novabin.Undo, novabin.Tenants, novabin.Workers, novabin.Exec, novabin.OwnBucket} {
-		t.Run(release, func(t *testing.T) { rollAndSwitch(t, release, "", true) })
+// busyFleet is two stars and two auditors. Clients append, and create, trim, configure and delete streams.
+type busyFleet struct {
+	*disaster
+	all     []*fleet.Process // the stars come first
+	load    *fleet.Load
+	changes churn
+}
+
+const busyStreams, busyRate = 20, 50
+
+func newBusyFleet(t *testing.T, nova novabin.Binary) *busyFleet {
+	f := fleet.Start(t, nova, fleet.Config{InitFlags: []string{localDials}})
+	a, b := f.Star(nova, "star-a", localDials), f.Star(nova, "star-b", localDials)
+	return &busyFleet{
+		disaster: &disaster{Fleet: f, t: t, nova: novabin.Current(t)},
+		all:      []*fleet.Process{a, b, f.Auditor(nova, "auditor-a", localDials), f.Auditor(nova, "auditor-b", localDials)},
+		load:     f.NewLoad(f.Client(time.Minute, a, b), busyStreams),
+		changes:  churn{client: f.Client(time.Minute, a, b), patient: true},
 	}
 }
 
-// Only make soak also rolls back.
-func TestRollingUpgradeFromTheLastRelease(t *testing.T) {
+func (f *busyFleet) startClients() (stop func()) {
+	stopLoad, stopChanges := f.load.Offer(busyRate), f.changes.start(f.t.Context())
+	return sync.OnceFunc(func() { stopLoad(); stopChanges() })
+}
+
+func (f *busyFleet) serve(after string) {
+	f.t.Helper()
+	before, changed := f.load.Stats(), f.changes.acked.Load()
+	poll.Within(time.Minute).Until(f.t, "appends go on after "+after, func() bool {
+		return f.load.StatsSince(before).Acked >= 5*busyRate && f.changes.acked.Load() >= changed+30
+	})
+}
+
+// check requires all that was acknowledged, every invariant, and intact backups.
+func (f *busyFleet) check() {
+	f.changes.each(f.t, (*churned).check)
+	f.must(f.load.ReadBack(busyStreams))
+	f.run(true, "every invariant holds", "verify", localDials)
+	f.run(true, "all intact", "backup", "verify", localDials)
+	if parked := f.Rows("park/"); parked > 0 {
+		f.t.Errorf("%d markers are parked", parked)
+	}
+}
+
+func TestARollingRestartOfAFleet(t *testing.T) {
 	tier.Tools(t)
-	rollAndSwitch(t, novabin.Latest, "", tier.Selected("soak"))
-}
-
-// rollAndSwitch ends with the old release being refused, with a notice. Without one, the release
-// has today's format, and nothing is switched.
-func rollAndSwitch(t *testing.T, release, notice string, rollsBack bool) {
-	const streams, perSecond = 20, 50
-	const short = "--local-dials" // Each release rewrites and deletes what the other wrote.
-	old, nova := novabin.Release(t, release), novabin.Current(t)
-	f := fleet.Start(t, old, fleet.Config{InitFlags: []string{short}})
-	run := func(b novabin.Binary, command string, succeeds bool, says string) {
-		t.Helper()
-		if out, err := f.Run(b, append(strings.Fields(command), short)...); (err == nil) != succeeds || !strings.Contains(out, says) {
-			t.Fatalf("nova %s: %v, want %q:\n%s", command, err, says, out)
-		}
-	}
-	a, b := f.Star(old, "star-a", short), f.Star(old, "star-b", short)
-	all := []*fleet.Process{a, f.Auditor(old, "auditor-a", short), b, f.Auditor(old, "auditor-b", short)}
-	load := f.NewLoad(f.Client(time.Minute, a, b), streams)
-	changes := churn{client: f.Client(time.Minute, a, b), patient: true}
-	startClients := func() (stop func()) {
-		stopLoad, stopChanges := load.Offer(perSecond), changes.start(t.Context())
-		return sync.OnceFunc(func() { stopLoad(); stopChanges() })
-	}
-	stop := startClients()
-	defer func() { stop() }()
-	serve := func(after string) {
-		t.Helper()
-		before, changed := load.Stats(), changes.acked.Load()
-		poll.Within(time.Minute).Until(t, "appends go on after "+after, func() bool {
-			return load.StatsSince(before).Acked >= 5*perSecond && changes.acked.Load() >= changed+30
-		})
-		t.Logf("after %s: %v", after, load.Stats())
-	}
-	roll := func(direction string, to novabin.Binary, processes []*fleet.Process) {
-		for _, p := range processes {
-			p.Restart(to)
-			serve(p.Name + " went " + direction)
-		}
-	}
-	serve("the start")
-	if rollsBack {
-		roll("forward", nova, all)
-		roll("back", old, all)
-		stop() // On a busy machine, clients add streams about as fast as they are verified.
-		run(old, "verify", true, "")
-		stop = startClients()
-	}
-	roll("forward", nova, all[:3])
-	if notice != "" {
-		run(nova, "upgrade", false, "auditor auditor-b")
-	}
-	roll("forward", nova, all[3:])
-	run(nova, "upgrade", true, "the cluster is in format 3")
-	serve("the switch")
-
-	if notice != "" {
-		run(old, "init", false, notice)
-		for _, p := range all[:2] {
-			p.Stop()
-			if err := p.Start(old); err == nil || !strings.Contains(err.Error(), notice) {
-				t.Fatalf("the old binary as %s: %v", p.Name, err)
-			}
-			if err := p.Start(nova); err != nil {
-				t.Fatal(err)
-			}
-		}
-		serve("the refusals")
+	f := newBusyFleet(t, novabin.Current(t))
+	stop := f.startClients()
+	defer stop()
+	f.serve("the start")
+	for _, p := range f.all {
+		p.Restart(f.nova)
+		f.serve("the restart of " + p.Name)
 	}
 	stop()
-	changes.each(t, (*churned).check)
-	trimmed := 0
-	for _, s := range changes.streams {
-		if s.acked.first > 0 {
-			trimmed++
-		}
+	f.check()
+}
+
+// A star and an auditor of an old release are frozen at work, so nothing shows that they still exist. They wake in
+// the upgraded cluster. The other two are stopped, and their successors wait for nova upgrade.
+func TestFrozenProcessesWakeAfterAnUpgrade(t *testing.T) {
+	tier.Soak(t)
+	for release, notice := range map[string]string{novabin.Format1: "upgrade nova", novabin.Format2: "upgrade nova"} {
+		t.Run(release, func(t *testing.T) {
+			old := novabin.Release(t, release)
+			f := newBusyFleet(t, old)
+			stop := f.startClients()
+			defer stop()
+			f.serve("the start")
+			f.run(false, "are running", "upgrade", localDials)
+			frozen, replaced := []*fleet.Process{f.all[0], f.all[2]}, []*fleet.Process{f.all[1], f.all[3]}
+			var wake []func()
+			for _, p := range frozen {
+				wake = append(wake, p.Freeze())
+			}
+			for _, p := range replaced {
+				p.Stop()
+				f.must(p.Spawn(f.nova))
+			}
+			poll.Within(time.Minute).Match(t, "503 .*nova upgrade", func() string { return probe(t, replaced[0].URL+"/readyz") })
+			if alive := probe(t, replaced[0].URL+"/healthz"); !strings.HasPrefix(alive, "200") {
+				t.Errorf("a waiting star answers %s", alive)
+			}
+			f.run(true, "the cluster is in format", "upgrade", localDials)
+			poll.Within(time.Minute).Match(t, "200", func() string { return probe(t, replaced[0].URL+"/readyz") })
+			f.run(true, "", "stream", "create", "after", "--server", replaced[0].URL)
+			for _, resume := range wake {
+				resume()
+			}
+			f.serve("the old processes have woken")
+			time.Sleep(10 * time.Second) // several of their polls and graces
+			f.serve("they have had time to act")
+			for _, p := range frozen {
+				p.Kill()
+				if err := p.Start(old); err == nil || !strings.Contains(err.Error(), notice) {
+					t.Errorf("the old binary as %s: %v", p.Name, err)
+				}
+				f.must(p.Start(f.nova))
+			}
+			stop()
+			f.check()
+		})
 	}
-	if t.Logf("%d of %d streams are trimmed", trimmed, len(changes.streams)); trimmed == 0 {
-		t.Error("no stream was trimmed")
+}
+
+// probe returns the status and the text of an answer, or why there is none.
+func probe(t *testing.T, url string) string {
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, http.NoBody)
+	must(t, err)
+	answer, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err.Error()
 	}
-	if err := load.ReadBack(streams); err != nil {
-		t.Fatal(err)
-	}
-	run(nova, "verify", true, "")
-	run(nova, "backup verify", true, "all intact")
-	if parked := f.Rows("park/"); parked > 0 {
-		t.Errorf("%d markers are parked", parked)
-	}
+	defer func() { _ = answer.Body.Close() }() // The text is judged.
+	text, _ := io.ReadAll(answer.Body)
+	return answer.Status + " " + string(text)
 }

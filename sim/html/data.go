@@ -22,14 +22,6 @@ const (
 	eventsWithStates = 5000 // chosen as PageEvents are
 )
 
-// Bounds of the pages of earlier releases.
-//
-// Deprecated: pages are bounded by PageEvents and PageObjects.
-const (
-	MostEvents  = 5000
-	MostObjects = 120
-)
-
 // Data is what the page shows. Every From, To and other index of an event counts from the
 // first event that is shown.
 type Data struct {

@@ -50,14 +50,10 @@ var ErrNotWhole = errors.New("the journal does not hold the whole world")
 // ErrNoMachine is wrapped by Continue's error if no machine is at work at the turn.
 var ErrNoMachine = errors.New("no machine of the journal is at work there")
 
-// Continue replays a journal up to a turn, and lets the simulator continue from there.
-func Continue(dir string, o ContinueOptions) (*Continuation, error) {
-	return ContinueFleet([]string{dir}, o)
-}
-
-// ContinueFleet is Continue for the journals of a cluster, from a turn of the first. If there are
-// several, the stars and auditors of all start again at that turn, as after a crash.
-func ContinueFleet(dirs []string, o ContinueOptions) (*Continuation, error) {
+// Continue replays the journals of a cluster up to a turn, and lets the simulator continue from there.
+// The turn is of the first journal. If there are several, the stars and auditors of all start again at that turn, as
+// after a crash.
+func Continue(dirs []string, o ContinueOptions) (*Continuation, error) {
 	if len(dirs) == 0 {
 		return nil, ErrNoJournal
 	}

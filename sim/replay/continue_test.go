@@ -139,7 +139,7 @@ func TestGoOnFromAPart(t *testing.T) {
 			t.Errorf("%v\n%s", err, b.String())
 		}
 	}
-	if on, err := Continue(dir, ContinueOptions{From: s.lastSerial, Whole: true}); !errors.Is(err, ErrNotWhole) {
+	if on, err := Continue([]string{dir}, ContinueOptions{From: s.lastSerial, Whole: true}); !errors.Is(err, ErrNotWhole) {
 		t.Errorf("a part is taken for the whole: %+v, %v", on, err)
 	}
 }
@@ -149,7 +149,7 @@ func TestGoOnFromNothing(t *testing.T) {
 	s := newRecorder(t)
 	s.start(transcript.Begin{Role: transcript.Create, Spec: serve.Spec{Bucket: "b", Name: "n"}})
 	s.run(100)
-	if on, err := Continue(s.dir(), ContinueOptions{From: s.lastSerial}); !errors.Is(err, ErrNoMachine) {
+	if on, err := Continue([]string{s.dir()}, ContinueOptions{From: s.lastSerial}); !errors.Is(err, ErrNoMachine) {
 		t.Errorf("%+v, %v", on, err)
 	}
 }

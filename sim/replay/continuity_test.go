@@ -43,7 +43,7 @@ func TestMissingSegment(t *testing.T) {
 		t.Error(out)
 	}
 	for _, turn := range []uint64{(from + to) / 2, to + 5} {
-		if on, err := Continue(dir, ContinueOptions{From: turn, Whole: true}); !errors.Is(err, ErrNotWhole) || !strings.Contains(err.Error(), transcript.SegmentName(2)) {
+		if on, err := Continue([]string{dir}, ContinueOptions{From: turn, Whole: true}); !errors.Is(err, ErrNotWhole) || !strings.Contains(err.Error(), transcript.SegmentName(2)) {
 			t.Errorf("from turn %d it is taken for the whole: %+v, %v", turn, on, err)
 		}
 		if on := mustContinue(t, dir, ContinueOptions{From: turn}); on.Replay.OK() || len(on.Replay.Missing) != 1 {
@@ -104,7 +104,7 @@ func TestCutShort(t *testing.T) {
 			if c.torn != (len(r.Damages) == 1 && r.Damages[0].CutShort) || c.torn != strings.Contains(printResult(t, r), "CUT SHORT journal-000000000002.nvj") {
 				t.Errorf("%s%+v", printResult(t, r), r.Damages)
 			}
-			if on, err := Continue(dir, ContinueOptions{From: to + 5, Whole: true}); !errors.Is(err, ErrNotWhole) {
+			if on, err := Continue([]string{dir}, ContinueOptions{From: to + 5, Whole: true}); !errors.Is(err, ErrNotWhole) {
 				t.Errorf("it is taken for the whole: %+v, %v", on, err)
 			}
 		})
@@ -138,7 +138,7 @@ func TestKilledProcess(t *testing.T) {
 	if len(on.Resumed) != 1 || !strings.Contains(on.Resumed[0], "second") {
 		t.Errorf("on go %v", on.Resumed)
 	}
-	if on, err := Continue(dir, ContinueOptions{From: s.lastSerial, Whole: true}); !errors.Is(err, ErrNotWhole) || !strings.Contains(err.Error(), "killed") {
+	if on, err := Continue([]string{dir}, ContinueOptions{From: s.lastSerial, Whole: true}); !errors.Is(err, ErrNotWhole) || !strings.Contains(err.Error(), "killed") {
 		t.Errorf("what the killed one did last is not known: %+v, %v", on, err)
 	}
 	mustContinue(t, dir, ContinueOptions{From: died, Whole: true})
@@ -172,7 +172,7 @@ func TestDiskFailed(t *testing.T) {
 	if !r.OK() || r.Gaps != 1 || len(r.Missing) != 0 || r.Damages[0].CutShort {
 		t.Errorf("%s%+v", printResult(t, r), r)
 	}
-	if on, err := Continue(s.dir(), ContinueOptions{From: s.lastSerial, Whole: true}); !errors.Is(err, ErrNotWhole) {
+	if on, err := Continue([]string{s.dir()}, ContinueOptions{From: s.lastSerial, Whole: true}); !errors.Is(err, ErrNotWhole) {
 		t.Errorf("with a gap it is taken for the whole: %+v, %v", on, err)
 	}
 }
@@ -210,7 +210,7 @@ func TestBeyondTheEnd(t *testing.T) {
 	if r, err := Replay(dir, Options{To: s.lastSerial + 1}); !errors.Is(err, ErrPastEnd) {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if on, err := Continue(dir, ContinueOptions{From: s.lastSerial + 1}); !errors.Is(err, ErrPastEnd) {
+	if on, err := Continue([]string{dir}, ContinueOptions{From: s.lastSerial + 1}); !errors.Is(err, ErrPastEnd) {
 		t.Errorf("%+v, %v", on, err)
 	}
 	if _, err := Replay(dir, Options{To: s.lastSerial}); err != nil {

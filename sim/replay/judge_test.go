@@ -240,7 +240,7 @@ func TestAContinuationReaps(t *testing.T) {
 	s.run(60_000) // The recorder never answers for the floor, so the duties are waiting for it now.
 	fleet := s.split(0, unchanged)
 	auditorsTurns := mustReplay(t, fleet[0], Options{}).LastTurn
-	restarted, err := ContinueFleet(fleet, ContinueOptions{From: auditorsTurns, Whole: true, Plan: &faults.Plan{}})
+	restarted, err := Continue(fleet, ContinueOptions{From: auditorsTurns, Whole: true, Plan: &faults.Plan{}})
 	must(t, err)
 	for name, on := range map[string]*Continuation{
 		"one journal": mustContinue(t, s.dir(), ContinueOptions{From: s.lastSerial, Whole: true, Plan: &faults.Plan{}}),

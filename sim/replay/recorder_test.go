@@ -261,7 +261,7 @@ func printResult(t *testing.T, r *Result) string {
 
 func mustContinue(t *testing.T, dir string, g ContinueOptions) *Continuation {
 	t.Helper()
-	on, err := Continue(dir, g)
+	on, err := Continue([]string{dir}, g)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,12 +38,8 @@ func Replay(out, log io.Writer, path string, scene func(*sim.Sim)) error {
 
 // Shrink writes a shorter record of the same breach into another file, and prints the story.
 // It fails with shrink.ErrHolds if the replay of the record does not break the law any more.
-func Shrink(out io.Writer, path, into string, budget time.Duration, scene func(*sim.Sim)) error {
-	return ShrinkContext(context.Background(), out, path, into, budget, scene)
-}
-
-// ShrinkContext is Shrink, but the end of the context ends the search. The best record so far is then written.
-func ShrinkContext(ctx context.Context, out io.Writer, path, into string, budget time.Duration, scene func(*sim.Sim)) error {
+// The end of the context ends the search. The best record so far is then written.
+func Shrink(ctx context.Context, out io.Writer, path, into string, budget time.Duration, scene func(*sim.Sim)) error {
 	rec, err := record.Read(path)
 	if err != nil {
 		return err
@@ -51,19 +47,14 @@ func ShrinkContext(ctx context.Context, out io.Writer, path, into string, budget
 	if into == "" {
 		into = strings.TrimSuffix(path, record.Ext) + ".shrunk" + record.Ext
 	}
-	return ShrinkRecordContext(ctx, out, rec, into, budget, scene)
+	return ShrinkRecord(ctx, out, rec, into, budget, scene)
 }
 
 // shrinkWith is a variable so that a build with mutants can count the budget instead of timing it.
 var shrinkWith = shrink.Shrink
 
 // ShrinkRecord is Shrink for a record that has no file.
-func ShrinkRecord(out io.Writer, rec *record.Record, into string, budget time.Duration, scene func(*sim.Sim)) error {
-	return ShrinkRecordContext(context.Background(), out, rec, into, budget, scene)
-}
-
-// ShrinkRecordContext is ShrinkContext for a record that has no file.
-func ShrinkRecordContext(ctx context.Context, out io.Writer, rec *record.Record, into string, budget time.Duration, scene func(*sim.Sim)) error {
+func ShrinkRecord(ctx context.Context, out io.Writer, rec *record.Record, into string, budget time.Duration, scene func(*sim.Sim)) error {
 	options := shrink.Options{Scene: scene, Budget: budget, Log: out, Now: cputime.Now, Stop: ctx.Done()}
 	if info, err := os.Lstat(into); err != nil || info.Mode().IsRegular() { // A pipe must get only one record.
 		options.Improved = func(r *record.Record) { _ = os.WriteFile(into, r.Encode(), 0o666) } // The last write reports an error.

@@ -204,7 +204,7 @@ func shrunk(ctx context.Context, t *testing.T, scene func(*sim.Sim)) (long, shor
 	long = record.Run(sim.Config{Plan: &plan, Effects: 200, Instant: true, Scene: scene}).Record
 	var printed strings.Builder
 	path := filepath.Join(t.TempDir(), "short")
-	if err := story.ShrinkRecordContext(ctx, &printed, long, path, time.Minute, scene); err != nil {
+	if err := story.ShrinkRecord(ctx, &printed, long, path, time.Minute, scene); err != nil {
 		t.Fatal(err)
 	}
 	short, err := record.Read(path)
@@ -277,7 +277,7 @@ func TestAShrinkWritesItsBestRecordAsItImproves(t *testing.T) {
 	plan.Rate[faults.Dropped] = faults.Million / 2
 	long := record.Run(sim.Config{Plan: &plan, Effects: 200, Instant: true, Scene: scene}).Record
 	path, sizes := filepath.Join(t.TempDir(), "short"), map[int]bool{}
-	err := story.ShrinkRecord(io.Discard, long, path, time.Minute, func(s *sim.Sim) {
+	err := story.ShrinkRecord(t.Context(), io.Discard, long, path, time.Minute, func(s *sim.Sim) {
 		if kept, err := record.Read(path); err == nil && s.Watch == nil { // The story's run comes after the search.
 			sizes[len(kept.Lines)] = true
 			if x := record.Replay(kept, scene, nil); !x.Identical || !x.Same {

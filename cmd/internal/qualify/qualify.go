@@ -167,7 +167,7 @@ func (c *check) examine(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
 	first := c.stores[0]
-	for _, n := range first.ExamineFor(ctx, c.clusters) {
+	for _, n := range first.Examine(ctx, c.clusters) {
 		if n.Err != nil && !errors.Is(n.Err, s3store.ErrAbility) {
 			n.Err = undecided{n.Err}
 		}

@@ -75,7 +75,7 @@ func replayIncident(c *cobra.Command, path string) error {
 	return cli.Exit(1)
 }
 
-// shrinkIncident is story.ShrinkContext for an incident file.
+// shrinkIncident is story.Shrink for an incident file.
 func shrinkIncident(ctx context.Context, out io.Writer, path, into string, budget time.Duration, scene func(*sim.Sim)) error {
 	f, err := readIncident(path)
 	if err != nil {
@@ -88,5 +88,5 @@ func shrinkIncident(ctx context.Context, out io.Writer, path, into string, budge
 	}); err != nil {
 		return err
 	}
-	return story.ShrinkRecordContext(ctx, out, rec, cmp.Or(into, strings.TrimSuffix(path, filepath.Ext(path))+record.Ext), budget, scene)
+	return story.ShrinkRecord(ctx, out, rec, cmp.Or(into, strings.TrimSuffix(path, filepath.Ext(path))+record.Ext), budget, scene)
 }

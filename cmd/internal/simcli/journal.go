@@ -178,7 +178,7 @@ func (r *recordingFlags) continueInSimulator(c *cobra.Command, dirs []string, s 
 	if log {
 		g.Log = withHeading(out)
 	}
-	on, err := replay.ContinueFleet(dirs, g)
+	on, err := replay.Continue(dirs, g)
 	if err != nil {
 		return err
 	}

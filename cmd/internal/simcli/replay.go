@@ -255,7 +255,7 @@ keep it as a test in scenarios/regress.`,
 				return err
 			}
 			sim.CollectSeldom()
-			shrinkFile := story.ShrinkContext
+			shrinkFile := story.Shrink
 			if isIncident(path) {
 				shrinkFile = shrinkIncident
 			}

@@ -55,15 +55,8 @@ const (
 	JournalCap = 64 << 20
 )
 
-// OpenLocal opens the cluster on an embedded stack, and makes it first if there is none. If
-// caches has addresses of object caches, deletes go through them.
-func OpenLocal(ctx context.Context, stack *embedded.Stack, dials core.Dials, log *slog.Logger, caches ...string) (*daemon.Cluster, error) {
-	c := LocalConfig(stack, dials, log)
-	c.Caches = caches
-	return open(ctx, c)
-}
-
-func open(ctx context.Context, c daemon.Config) (*daemon.Cluster, error) {
+// Open opens the cluster of an embedded stack, and makes it first if there is none.
+func Open(ctx context.Context, c daemon.Config) (*daemon.Cluster, error) {
 	if _, err := daemon.Init(ctx, c, daemon.InitOptions{Name: upgrade.LocalName}); err != nil {
 		return nil, err
 	}
@@ -186,7 +179,7 @@ func (d *demo) runOn(ctx context.Context, on *stores) (err error) {
 			err = fmt.Errorf("%w: %w", err, cause)
 		}
 	}()
-	d.cluster, err = open(ctx, on.cluster)
+	d.cluster, err = Open(ctx, on.cluster)
 	if err != nil {
 		return err
 	}

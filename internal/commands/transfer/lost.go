@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"regexp"
 
 	"nova/internal/human"
 	"nova/prod/client"
@@ -22,25 +21,13 @@ func isLost(r *s2.Record) bool {
 	return len(r.Body) == 0 && len(r.Headers) == 1 && string(r.Headers[0].Name) == lostHeader
 }
 
-// releasedLoss finds the range in the message of a server up to release 0.9, which has no field for it.
-// It takes the last match, since a stream's name comes first.
-var releasedLoss = regexp.MustCompile(`.*: (records \d+ to \d+) of `)
-
 // lostIn returns the records that an error names as lost.
 func lostIn(err error) (first, last uint64, ok bool) {
 	answer, ok := errors.AsType[*s2.Error](err)
-	if !ok || answer.Code != s2.CodeLost {
+	if !ok || answer.Code != s2.CodeLost || answer.Lost == nil {
 		return 0, 0, false
 	}
-	if answer.Lost != nil {
-		return answer.Lost.First, answer.Lost.Last, true
-	}
-	found := releasedLoss.FindStringSubmatch(err.Error())
-	if found == nil {
-		return 0, 0, false
-	}
-	_, err = fmt.Sscanf(found[1], "records %d to %d", &first, &last)
-	return first, last, err == nil
+	return answer.Lost.First, answer.Lost.Last, true
 }
 
 // readRecord is a record of a stream, or stands for a lost one.

@@ -86,7 +86,7 @@ func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
 	if typed.Provisional { // It must not replace the hold of a run without a prefix.
 		hold.Name = "provisional " + name
 	}
-	past, err := daemon.HoldPast(ctx, r.Config, o, hold)
+	past, err := daemon.OpenPast(ctx, r.Config, o, hold)
 	if gone, ok := errors.AsType[*daemon.OutsideError](err); ok {
 		return "", r.keepPartial(ctx, gone)
 	} else if err != nil {

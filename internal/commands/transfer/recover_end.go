@@ -110,7 +110,7 @@ const ofNoRecovery = "of no recovery"
 func (s *session) removeResult(ctx context.Context, o daemon.Recovery, done func(string)) error {
 	own, errOwn := s.connect(s.keyOf(o))
 	other, errOther := s.connect(ofNoRecovery)
-	if err := cmp.Or(errOwn, errOther, s.checkScope(o)); err != nil || !s.closes() {
+	if err := cmp.Or(errOwn, errOther, s.checkScope(o)); err != nil {
 		return err
 	}
 	for info, err := range s.results(ctx, own, o) {

@@ -38,7 +38,7 @@ func (r *Recovery) keepPartial(ctx context.Context, gone *daemon.OutsideError) e
 	var found []partial
 	var opener *client.Client
 	s, err := r.beginSearch(ctx, gone)
-	if err == nil && s.closes() {
+	if err == nil {
 		found, err = s.findPartial(ctx)
 		if err == nil && s.order.Stream == "" {
 			opener, err = s.findOpener(ctx, found)

@@ -64,8 +64,8 @@ func (r *Recovery) begin(ctx context.Context, read format.Cluster) (*session, er
 	switch is, own := s.server, human.EscapeLine(read.String()); {
 	case err != nil:
 		return nil, err
-	case is.ID == "":
-		r.OnWarning("the server is of an older release, or no Nova, so nothing shows that it is of " + own)
+	case is.ID == "" || is.Prefix == nil:
+		return nil, fmt.Errorf("%w: it is no Nova of this release, and they hold %s", ErrOtherCluster, own)
 	case is.ID != read.ID:
 		s.elsewhere = fmt.Sprintf("cluster %q (id %s)", is.Name, human.Quote(is.ID))
 		both := fmt.Errorf("%w: it serves %s, and they hold %s", ErrOtherCluster, s.elsewhere, own)
@@ -74,18 +74,10 @@ func (r *Recovery) begin(ctx context.Context, read format.Cluster) (*session, er
 		}
 		r.OnWarning(both.Error())
 	}
-	if s.closes() {
-		s.implied = *s.server.Prefix
-	} else {
-		r.OnWarning("a server of release 0.8 or older neither closes the result to other clients, nor reports a token's auto-prefix: " +
-			"stop the producers, and use a token without one")
-	}
+	s.implied = *s.server.Prefix
 	s.order = r.within(cmp.Or(r.Prefix, s.implied))
 	return s, s.checkScope(s.order)
 }
-
-// closes reports whether the server knows s2.RecoveryHeader.
-func (s *session) closes() bool { return s.server.Prefix != nil }
 
 // checkScope refuses names that the token cannot reach.
 func (s *session) checkScope(o daemon.Recovery) error {

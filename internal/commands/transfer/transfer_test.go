@@ -81,13 +81,9 @@ type damaged struct {
 func (d damaged) Read(ctx context.Context, from uint64, take func(s2.RawRecord) bool) (uint64, *s2.Position, error) {
 	var failed error
 	next, tail, err := d.Stream.Read(ctx, from, func(r s2.RawRecord) bool {
-		for i, lost := range d.lost {
-			switch {
-			case r.SeqNum < lost[0] || r.SeqNum > lost[1]:
-			case i%2 == 0:
+		for _, lost := range d.lost {
+			if lost[0] <= r.SeqNum && r.SeqNum <= lost[1] {
 				failed = &s2.Error{Status: http.StatusGone, Code: s2.CodeLost, Message: "lost", Lost: &s2.LostRange{First: lost[0], Last: lost[1]}}
-			default: // as release 0.9 answers
-				failed = s2.Errorf(s2.CodeLost, "read stream b/x: records 0 to 99 of y: records %d to %d of /: lost", lost[0], lost[1])
 			}
 		}
 		return failed == nil && take(r)

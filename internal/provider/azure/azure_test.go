@@ -70,7 +70,7 @@ func identity(t *testing.T, store stub) stub {
 func TestRefusalsNameTheirRemedy(t *testing.T) {
 	refused := func(endpoint string, service stub, want string) {
 		t.Helper()
-		if _, err := Connect(t.Context(), endpoint, service); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := Connect(t.Context(), "", endpoint, service); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -90,7 +90,7 @@ func TestRefusalsNameTheirRemedy(t *testing.T) {
 
 func withKey(t *testing.T) provider.Cloud {
 	useVariables(t, map[string]string{keyVariable: "a2V5"})
-	c, err := Connect(t.Context(), endpoint, nil)
+	c, err := Connect(t.Context(), "", endpoint, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

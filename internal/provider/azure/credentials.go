@@ -38,12 +38,8 @@ var validAccount = regexp.MustCompile(`^[a-z0-9]{3,24}$`)
 // else an identity of Azure's default chain, for which it gets a user delegation key over a transport.
 //
 // With an endpoint the chain lacks the managed identity, so no metadata service is asked.
-func Connect(ctx context.Context, endpoint string, transport http.RoundTripper) (provider.Cloud, error) {
-	return ConnectTo(ctx, "", endpoint, transport)
-}
-
-// ConnectTo is Connect for another account, unless that is empty. It does not use the key of the usual one there.
-func ConnectTo(ctx context.Context, account, endpoint string, transport http.RoundTripper) (provider.Cloud, error) {
+// An account that is not empty replaces the usual one, whose key is then not used.
+func Connect(ctx context.Context, account, endpoint string, transport http.RoundTripper) (provider.Cloud, error) {
 	if account != "" && !validAccount.MatchString(account) {
 		return nil, errors.New("give storage_account as 3 to 24 lower-case letters and digits")
 	}

@@ -16,7 +16,7 @@ func TestARedirectNeitherLeaksNorDropsAnIdentitysToken(t *testing.T) {
 			}
 			http.Redirect(w, r, target, http.StatusTemporaryRedirect)
 		})
-		if _, err := Connect(t.Context(), endpoint, over); !strings.Contains(fmt.Sprint(err), "status 307") {
+		if _, err := Connect(t.Context(), "", endpoint, over); !strings.Contains(fmt.Sprint(err), "status 307") {
 			t.Errorf("after a redirect to %s: %v", target, err)
 		}
 	}

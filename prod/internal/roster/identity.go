@@ -6,10 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
-
-	"nova/core/format"
-	"nova/core/keys"
 )
 
 // Every request between servers names both processes. A cluster's id would not do: a copy of the
@@ -18,8 +14,8 @@ import (
 const (
 	SenderHeader   = "Nova-Forwarded"
 	receiverHeader = "Nova-Receiver"
-	// Anonymous is the sender in the requests of releases before 0.6.
-	Anonymous = "1"
+	// nobody is the receiver of a request for a URL that no row has had, and the name of a Solitary roster.
+	nobody = "nobody"
 )
 
 // The refusals of Admit. They name no address, because clients get them.
@@ -28,18 +24,18 @@ var (
 	errStranger      = errors.New("the server that has forwarded the request is not registered in the receiver's metastore")
 )
 
-// checkedParameter is in the query of each request for a server that has a row. If a server of release
-// 0.5 has taken its address, that one ignores the headers, but refuses a parameter that it does not know.
+// checkedParameter is in the query of each request for a server that has a row. If another program has
+// taken its address, that one ignores the headers, but may refuse a parameter that it does not know.
 const checkedParameter = "nova_forwarded=1&"
 
-// Solitary returns the roster of a program that serves streams without package wiring. It has no row
-// and finds none. It forwards requests as Anonymous, and admits every sender.
-func Solitary() *Roster { return &Roster{config: Config{ID: Anonymous}} }
+// Solitary returns the roster of a front without a cluster of its own, such as that of a recovery. It has no row,
+// finds none, and admits every sender.
+func Solitary() *Roster { return &Roster{config: Config{ID: nobody}} }
 
-func (r *Roster) isSolitary() bool { return r.config.ID == Anonymous }
+func (r *Roster) isSolitary() bool { return r.config.ID == nobody }
 
-// Identify names this process and the server at a URL in a request. If no row has had that URL, only
-// a release before 0.6 accepts the request.
+// Identify names this process and the server at a URL in a request. If no row has had that URL, no
+// server accepts the request.
 func (r *Roster) Identify(request *http.Request, url string) {
 	request.Header.Set(SenderHeader, r.config.ID)
 	if r.isSolitary() {
@@ -50,7 +46,7 @@ func (r *Roster) Identify(request *http.Request, url string) {
 		r.rowless.Store(url, true)
 		view = r.View()
 	}
-	receiver := Anonymous
+	receiver := nobody
 	if m := view.At(url); m != nil {
 		receiver, request.URL.RawQuery = m.ID, checkedParameter+request.URL.RawQuery
 	} else if view = r.remembered(); view.At(url) != nil { // It may only have lost its lease.
@@ -95,11 +91,7 @@ func (r *Roster) Admit(ctx context.Context, header http.Header) error {
 	case sender == "" || r.isSolitary() || r.knows(sender):
 		return nil
 	}
-	err := r.Refresh(ctx)
-	if err == nil && sender == Anonymous {
-		err = r.findOldStar(ctx)
-	}
-	switch {
+	switch err := r.Refresh(ctx); {
 	case err != nil:
 		return fmt.Errorf("%w, or that does not answer", errStranger)
 	case !r.knows(sender):
@@ -116,26 +108,6 @@ func (r *Roster) isForAnother(header http.Header) bool {
 func (r *Roster) knows(sender string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if sender == Anonymous {
-		return time.Since(r.oldStar) < currentFor
-	}
 	_, known := r.known[sender]
 	return known
-}
-
-// findOldStar looks for a registered star whose process has no row, as during a rolling upgrade.
-func (r *Roster) findOldStar(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	from, end := keys.StarsRange()
-	stars, err := r.config.Meta.Rows(ctx, 0, from, end, maxProcesses)
-	view := r.View()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, row := range stars.Rows {
-		if star, err := format.DecodeStar(row.Val); err == nil && (star.URL == "" || view.At(star.URL) == nil) {
-			r.oldStar = time.Now()
-		}
-	}
-	return err
 }

@@ -45,7 +45,7 @@ type Process struct {
 
 	Settings map[string]string `json:"settings,omitempty"` // by flag: those on which all servers must agree
 
-	BackupEvery core.Ms `json:"backup_every_ms,omitempty"` // 0: it has no auditor, or is of a release before 0.11
+	BackupEvery core.Ms `json:"backup_every_ms,omitempty"` // 0: it has no auditor
 
 	rev int64 // of the row
 }
@@ -67,7 +67,7 @@ func processKey(id string) string { return keys.Diary("member."+id, 1) }
 // maxProcesses bounds the rows that are read.
 const maxProcesses = 1000
 
-// Read returns the live processes. Those of releases before 0.6 have no row.
+// Read returns the live processes.
 func Read(ctx context.Context, meta exec.Database) (all []Process, err error) {
 	err = ReadPublished(ctx, meta, processKey, maxProcesses, func(m Process, rev int64) {
 		m.rev = rev

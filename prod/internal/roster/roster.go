@@ -59,7 +59,6 @@ type Roster struct {
 	listed    bool                   // the last read has found the process's own row
 	read      time.Time              // when that read began
 	known     map[string]seenProcess // by ID
-	oldStar   time.Time              // when a star without a row was last seen
 	confirmed int                    // checks in a row after which a peer has reached more buckets
 }
 

@@ -13,7 +13,6 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
-	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/steptest"
 )
@@ -58,7 +57,7 @@ func TestSeedsOfForwardedRequests(t *testing.T) {
 			own := from.CheckAnswer(&http.Response{StatusCode: http.StatusBadRequest, Header: answer, Request: sent})
 			unsigned := from.CheckAnswer(&http.Response{StatusCode: http.StatusBadRequest, Request: sent})
 			if request.URL.RawQuery != "a=b" || len(answer) > 0 || own != nil || mustPass && unsigned == nil {
-				c.Fatalf("%s is answered with %v: %v; by an old release: %v", request.URL, answer, own, unsigned)
+				c.Fatalf("%s is answered with %v: %v; by another program: %v", request.URL, answer, own, unsigned)
 			}
 		})
 		c.Step("restart", 2, func() { start(steptest.Pick(c, "at", urls...)) })
@@ -67,20 +66,6 @@ func TestSeedsOfForwardedRequests(t *testing.T) {
 			s := servers[steptest.Pick(c, "at", urls...)]
 			delete(tables[s.table].rows, processKey(s.config.ID))
 			delete(tables[s.table].rows, keys.Star(s.config.ID))
-		})
-		c.Step("an old release forwards", 1, func() {
-			row := steptest.Pick(c, "its row", "damaged", format.Star{Process: "p"}.Encode(),
-				format.Star{Process: "p", URL: "http://old"}.Encode())
-			to, request := servers[urls[0]], httptest.NewRequest(http.MethodGet, "/", nil)
-			tables[0].put(keys.Star("old"), row)
-			time.Sleep(currentFor)
-			ofClient := to.Admit(c.Context(), request.Header)
-			Solitary().Identify(request, urls[0])
-			err := to.Admit(c.Context(), request.Header)
-			if ofClient != nil || (err == nil) != (to.table == 0 && row != "damaged") ||
-				Solitary().Admit(c.Context(), request.Header) != nil {
-				c.Fatalf("a client gets %v, and the old release %v", ofClient, err)
-			}
 		})
 		watch := steptest.NewWatch(c, servers[urls[0]].Roster, "Config", "Process", "outcomes",
 			"Roster.others", "Roster.listed", "Roster.known", "Roster.answered", "Roster.rowless")

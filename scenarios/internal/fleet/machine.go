@@ -138,8 +138,12 @@ func (m *Machine) Service(socket string, env []string, args ...string) *exec.Cmd
 	const enter = `hostname "$1" && mount --bind "$2/etc" /etc && mount --bind "$2/lib" /var/lib && user=$3 && shift 3 &&
 		exec setpriv --reuid "$user" --regid "$user" --clear-groups --no-new-privs --pdeathsig KILL "$@"`
 	f := m.network.fleet
-	env = append(append([]string{"PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true"}, env...),
-		"NOVA_S3="+m.network.S3, "AWS_ACCESS_KEY_ID="+f.s3.AccessKey, "AWS_SECRET_ACCESS_KEY="+f.s3.SecretKey)
+	env = append([]string{
+		"PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=" + f.s3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + f.s3.SecretKey,
+	}, env...)
+	if !slices.Contains(env, WithoutStore) {
+		env = append(env, "NOVA_S3="+m.network.S3)
+	}
 	args = append([]string{"/var/lib/binary"}, args...)
 	if socket != "" { // systemd empties the environment.
 		args = slices.Concat([]string{"systemd-socket-activate", "--listen", socket, "env"}, env, args)
@@ -148,3 +152,6 @@ func (m *Machine) Service(socket string, env []string, args ...string) *exec.Cmd
 	cmd.Dir, cmd.Env, cmd.SysProcAttr = "/", env, dieWithParent()
 	return cmd
 }
+
+// WithoutStore in the environment of a command hides the store from it.
+const WithoutStore = "NOVA_S3="

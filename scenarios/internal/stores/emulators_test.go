@@ -66,7 +66,7 @@ func startAzurite(t *testing.T) server {
 	must(t, err)
 	_, err = admin.CreateContainer(t.Context(), bucket, nil)
 	must(t, err)
-	cloud, err := azure.Connect(t.Context(), url, nil)
+	cloud, err := azure.Connect(t.Context(), "", url, nil)
 	must(t, err)
 	return server{scheme: "az", flags: []string{"--cloud-endpoint", url}, config: s3store.Config{Cloud: cloud}, logs: "has run on an emulator only"}
 }

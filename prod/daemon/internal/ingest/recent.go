@@ -149,16 +149,6 @@ func (r *Recent) Oldest(stream uint64) core.Ms {
 	return 0
 }
 
-// Newest is Oldest for the last chunk.
-func (r *Recent) Newest(stream uint64) core.Ms {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if s := r.streams[stream]; s != nil && len(s.chunks) > 0 {
-		return s.chunks[len(s.chunks)-1].Extent.Newest
-	}
-	return 0
-}
-
 // Trimmed is the watermark of a stream by the commands that may not be absorbed yet; 0: none.
 func (r *Recent) Trimmed(stream uint64) uint64 {
 	r.mu.Lock()

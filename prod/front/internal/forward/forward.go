@@ -5,7 +5,6 @@ package forward
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -217,9 +216,8 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failed = err },
 	}
 	proxy.ServeHTTP(w, r)
-	switch rest = cmp.Or(rest, Rest(w.Header().Get(http.TrailerPrefix+restHeader))); {
+	switch {
 	case rest != "":
-		w.Header().Del(http.TrailerPrefix + restHeader)
 		return rest, ErrMoved
 	case failed == nil || DidNothing(failed) || errors.As(failed, new(*access.LimitError)):
 		return "", failed

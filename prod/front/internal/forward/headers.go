@@ -27,14 +27,9 @@ const StrangerHeader = "Nova-Stranger"
 // two stars that take each other for a stream's server would send it to and fro.
 func IsForwarded(r *http.Request) bool { return r.Header.Get(roster.SenderHeader) != "" }
 
-// SenderRepeats reports whether a request comes from a server that repeats it after hot_server.
-func SenderRepeats(r *http.Request) bool {
-	return IsForwarded(r) && r.Header.Get(roster.SenderHeader) != roster.Anonymous
-}
-
 // IsAssigned reports whether the sender of a request has chosen this server to lead its stream.
 func IsAssigned(r *http.Request) bool {
-	return IsForwarded(r) && (r.Header.Get(assignedHeader) != "" || !SenderRepeats(r))
+	return IsForwarded(r) && r.Header.Get(assignedHeader) != ""
 }
 
 // MaxRefusal bounds the body of another server's hot_server.
@@ -92,8 +87,8 @@ func DidNothing(err error) bool {
 // ErrMoved is the refusal of a request whose stream has another leader by now.
 var ErrMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another star: ask again")
 
-// restHeader carries a Rest from a leader to the server that has forwarded the read. It is a trailer
-// if the answer has begun and has no pieces. Clients never see it.
+// restHeader carries a Rest from a leader to the server that has forwarded the read, if the
+// answer has not begun. Clients never see it.
 const restHeader = "Nova-Rest"
 
 // Rest is the query for what is left of a read whose stream has moved, or "". It comes with ErrMoved.

@@ -13,13 +13,12 @@ import (
 
 // A proxy between two servers may drop a trailer, and a read whose stream has moved would then look
 // complete. So the leader sends the answer in pieces, of which the last says how the read ends. Without
-// that piece, the read has broken off. Servers up to release 0.11 neither ask for pieces nor confirm
-// them, and with those the trailer remains.
+// that piece, the read has broken off.
 //
 // A piece is a byte for its kind, four bytes for the length of its content, and the content.
 const (
 	// piecesHeader asks for pieces in a request, and confirms them in the answer. Its value is the id of
-	// the server that asks, because older servers pass on all headers of their clients.
+	// the server that asks.
 	piecesHeader = "Nova-Pieces"
 
 	dataPiece = 'D' // It has bytes for the client.
@@ -38,7 +37,7 @@ func mayHavePieces(r *http.Request) (s2.Media, bool) {
 func askForPieces(r *http.Request) {
 	r.Header.Del(piecesHeader)
 	media, ok := mayHavePieces(r)
-	if !ok || !SenderRepeats(r) {
+	if !ok {
 		return
 	}
 	r.Header.Set(piecesHeader, r.Header.Get(roster.SenderHeader))
@@ -56,7 +55,7 @@ type ReadWriter struct {
 
 // NewReadWriter returns the writer for a read's records. A refusal goes to w itself.
 func NewReadWriter(w http.ResponseWriter, r *http.Request) *ReadWriter {
-	asked := SenderRepeats(r) && r.Header.Get(piecesHeader) == r.Header.Get(roster.SenderHeader)
+	asked := IsForwarded(r) && r.Header.Get(piecesHeader) == r.Header.Get(roster.SenderHeader)
 	if asked {
 		_, asked = mayHavePieces(r)
 	}
@@ -97,7 +96,7 @@ func (w *ReadWriter) Return(rest Rest, begun bool) (Rest, error) {
 	switch {
 	case !IsForwarded(w.request):
 		return rest, ErrMoved
-	case begun:
+	case begun && w.inPieces:
 		w.end(rest)
 		return "", nil
 	}
@@ -109,8 +108,6 @@ func (w *ReadWriter) Return(rest Rest, begun bool) (Rest, error) {
 func (w *ReadWriter) end(rest Rest) {
 	if w.inPieces {
 		_, _ = w.writePiece(lastPiece, []byte(rest)) // After an error the other server misses the piece.
-	} else if rest != "" {
-		w.Header().Set(http.TrailerPrefix+restHeader, string(rest))
 	}
 }
 

@@ -91,7 +91,7 @@ func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 	case googleCloud:
 		config.Cloud, err = google.Connect(c.Context(), url, b)
 	case azureBlobs:
-		config.Cloud, err = azure.Connect(c.Context(), url, b)
+		config.Cloud, err = azure.Connect(c.Context(), "", url, b)
 	case plainS3, directoryS3:
 		config.Region, config.KMSKey = steptest.Pick(c, "region", "", "eu-west-1"), steptest.Pick(c, "KMS key", "", "key")
 	}
