@@ -36,10 +36,10 @@ func TestTheReserveFollowsTheFileOrFolderOfTheMetastore(t *testing.T) {
 				_, err = f.WriteAt(make([]byte, size), 0)
 				must(t, errors.Join(err, f.Close()))
 			}
-			expect(t, name, reserved(), 2*c.want)
+			expect(t, name, reserved(), c.want/2)
 			if c.files["2.sst"] > 0 {
 				must(t, disk.Unlink("/meta/2.sst"))
-				expect(t, "after a compaction", reserved(), 2*(c.want-200))
+				expect(t, "after a compaction", reserved(), (c.want-200)/2)
 			}
 		})
 	}

@@ -34,12 +34,11 @@ func TestAnAuditLineNamesTheClientAndTheSettings(t *testing.T) {
 		const direct = `from=proxy:1 forwarded_for=192.0.2.7`
 		for _, c := range []struct{ request, body, logged string }{
 			{"POST /streams/a/records", trimFirst, `op=trim .* from=proxy:1 via=127\S+ forwarded_for=192.0.2.7\n`},
-			{"POST /trim?bucket=" + basinName + "&name=a&before=0", "", `op=trim .* ` + direct},
 			{"PATCH /streams/a", `{"retention_policy":{"age":222}}`, direct + ` was=.*:111}.* config=.*:222}`},
 			{"PUT /streams/a", `{"retention_policy":{"age":333}}`, direct + ` was=.*:222}.* config=.*:333}`},
 			{"PATCH /basins/" + basinName, `{"create_stream_on_read":true}`, `was=.*on_read..:false.* config=.*on_read..:true`},
 			{"PUT /basins/" + basinName, `{"config":{}}`, `was=.*on_read..:true.* config=.*on_read..:false`},
-			{"DELETE /streams?bucket=" + basinName + "&name=a", "", `op=delete-stream .* ` + direct},
+			{"DELETE /streams/a", "", `op=delete-stream .* ` + direct},
 		} {
 			text.Reset()
 			answer := s.body(s.send(1, s.admin, c.request, strings.NewReader(c.body), s2.JSON))

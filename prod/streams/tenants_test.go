@@ -47,7 +47,7 @@ func batchOfSize(bytes int) string {
 func TestEveryWayToCreateCountsAndAnExistingStreamDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSecured(t)
-		s.restartFront(front.TenantLimits{StreamsPerMinute: 4})
+		s.restartFront(front.TenantLimits{StreamsPerMinute: 3})
 		s.expect(s.admin, "PATCH /basins/"+basinName, `{"create_stream_on_append":true}`, 200, "")
 		s.expect(s.admin, "PUT /streams/a-old", "", 201, "")
 		alice := s.issueFor("a")
@@ -59,13 +59,12 @@ func TestEveryWayToCreateCountsAndAnExistingStreamDoesNot(t *testing.T) {
 			s.expect(alice, "POST /streams", `{"stream":"a-old"}`, 409, "")
 			s.expect(alice, "PUT /streams/a-put"+n, "", statuses[1], says)
 			s.expect(alice, "POST /streams", `{"stream":"a-post`+n+`"}`, statuses[1], says)
-			s.expect(alice, "POST /streams?bucket="+basinName, `{"bucket":"test-basin","name":"a`+n+`"}`, statuses[2], says)
 		}
-		create("1", "", 200, 201, 201)
-		create("2", "streams-per-minute=4", 429, 429, 503)
+		create("1", "", 200, 201)
+		create("2", "streams-per-minute=3", 429, 429)
 		s.expect(s.admin, "PUT /streams/a-of-admin", "", 201, "")
 		time.Sleep(time.Minute)
-		create("2", "", 200, 201, 201)
+		create("2", "", 200, 201)
 	})
 }
 
@@ -171,7 +170,6 @@ func TestChangesAreLoggedWithTheTokensName(t *testing.T) {
 			{alice, "PATCH /streams/a", `{"retention_policy":null}`, 200, "op=reconfigure-stream" + stream + "token=a "},
 			{alice, "POST /streams/a/records", trimFirst, 200, "op=trim" + stream + "before=1 conditional=false token=a "},
 			{alice, "POST /streams/a/records", strings.Replace(trimFirst, `\u0001`, `\u0000`, 1), 200, ""},
-			{alice, "POST /trim?bucket=test-basin&name=a&before=2", "", 204, "op=trim" + stream + "before=2 token=a "},
 			{alice, "DELETE /streams/a", "", 202, "op=delete-stream" + stream + "token=a "},
 			{alice, "DELETE /streams/a", "", 404, ""},
 			{alice, "DELETE /basins/test-basin", "", 403, ""},

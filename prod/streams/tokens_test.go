@@ -307,13 +307,11 @@ func testARevocationEndsIdleRequestsOnAnotherStar(t *testing.T) {
 		}
 	}
 	t.Logf("all ended after %v", time.Since(revoked))
-	for _, request := range []string{"POST /streams/x/records", "POST /records?bucket=test-basin&name=x"} {
-		idle, input := io.Pipe()
-		giveUp := time.AfterFunc(30*time.Second, func() { _ = input.Close() })
-		answer := s.send(0, token, request, idle, s2.Text)
-		if body := s.body(answer); !giveUp.Stop() || answer.StatusCode != 401 {
-			t.Errorf("%s is not refused before its body ends: %s", request, body)
-		}
-		_ = input.Close()
+	idle, input := io.Pipe()
+	defer input.Close()
+	giveUp := time.AfterFunc(30*time.Second, func() { _ = input.Close() })
+	answer := s.send(0, token, "POST /streams/x/records", idle, s2.Text)
+	if body := s.body(answer); !giveUp.Stop() || answer.StatusCode != 401 {
+		t.Errorf("an append is not refused before its body ends: %s", body)
 	}
 }

@@ -28,17 +28,11 @@ const Format3 = "4f3d9da3"
 // Postgres is the commit of the release that introduced PostgreSQL as a metastore. It has format 3.
 const Postgres = "880c36be"
 
-// Directory is the commit of the release that introduced servers without a bucket. It has format 3.
-const Directory = "419e2973"
-
 // Guard is the commit of the release that introduced the guard of auditors. It has format 3.
 const Guard = "fcddb264"
 
 // Undo is the commit of the release that introduced the recovery of streams. It has format 3.
 const Undo = "25f18df4"
-
-// Tenants is the commit of the release that introduced limits for each tenant. It has format 3.
-const Tenants = "fd0a4c55"
 
 // Workers is the commit of the release that introduced workers. It has format 3.
 const Workers = "ad9bb49e"
