@@ -116,7 +116,7 @@ func TestLaterTestsOfSeedsAreSkippedAfterAViolation(t *testing.T) {
 func TestARangeThatNeverEndsKeepsItsFailuresAndNamesItsSeed(t *testing.T) {
 	const named = "Interrupted while seed 2 was running. If it never ends, its log shows where it stops: go run ./cmd/novasim replay 2 --restores\n"
 	for signal, want := range map[syscall.Signal]string{
-		syscall.SIGINT: named, syscall.SIGTERM: named, syscall.SIGQUIT: `labels:{"seed": "2", "with": "-restores"}`,
+		syscall.SIGINT: named, syscall.SIGTERM: named, syscall.SIGQUIT: `{seed: 2, with: "-restores"}`,
 	} {
 		cmd, records := withBug(t, "endless", "-seeds 0..4 -restores")
 		pipe, err := cmd.StdoutPipe()
@@ -143,7 +143,7 @@ func TestARangeThatNeverEndsKeepsItsFailuresAndNamesItsSeed(t *testing.T) {
 
 func TestAStackOverflowNamesItsSeed(t *testing.T) {
 	cmd, _ := withBug(t, "overflow", "-seeds 0..3")
-	failingOutput(t, cmd, "stack overflow", `labels:{"seed": "2"}`)
+	failingOutput(t, cmd, "stack overflow", `{seed: 2}`)
 }
 
 func TestTheFlagsOfTestSeedCannotPassWithoutTesting(t *testing.T) {

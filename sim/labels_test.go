@@ -23,11 +23,11 @@ func TestTheDumpOfAPanicNamesItsRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, c := range map[string]sim.Config{
-		`{"seed": "7"}`: {},
-		`{"seed": "7", "with": "-restores -no-guard"}`:         {Restores: true, NoGuard: true},
-		`{"seed": "7", "with": "-at \"put-before-commit\""}`:   {At: at},
-		`{"seed": "7", "with": "settings that no flag gives"}`: {Orderly: true},
-		`{"with": "recorded or given choices"}`:                {Tape: []uint32{}},
+		`{seed: 7}`:                                      {},
+		`{seed: 7, with: "-restores -no-guard"}`:         {Restores: true, NoGuard: true},
+		`{seed: 7, with: "-at \"put-before-commit\""}`:   {At: at},
+		`{seed: 7, with: "settings that no flag gives"}`: {Orderly: true},
+		`{with: "recorded or given choices"}`:            {Tape: []uint32{}},
 	} {
 		c.Seed = 7
 		c.Chooser = func(*sim.Sim, sim.Choices) sim.Choices { panic("a bug in New") }
@@ -44,7 +44,7 @@ func TestTheDumpOfAPanicNamesItsRun(t *testing.T) {
 		}
 	}
 	sim.Guarded(sim.Config{Scene: func(*sim.Sim) { panic("a bug") }})
-	if heading := stackHeading(); strings.Contains(heading, "labels") {
+	if heading := stackHeading(); strings.Contains(heading, "{") {
 		t.Errorf("after the run, the heading is %s", heading)
 	}
 }

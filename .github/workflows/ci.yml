@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 120 }}
     container:
       # .ci/run installs Debian's packages as root. Seeded runs would otherwise download this release of Go.
-      image: golang:1.26.8-bookworm
+      image: golang:1.27.5-bookworm
       options: --init --shm-size 1g --privileged # The soak tests mount disks and make network namespaces.
     steps:
       - uses: actions/checkout@v5
@@ -28,7 +28,7 @@ jobs:
           fetch-depth: 0 # The linter and some tests need earlier releases.
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - uses: actions/cache@v4
         with:
           path: |

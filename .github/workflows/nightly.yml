@@ -22,7 +22,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.8 # Seeded runs would otherwise download this release.
+          go-version: 1.27.5 # Seeded runs would otherwise download this release.
       - uses: actions/cache/restore@v4
         with:
           path: .nova/fuzz

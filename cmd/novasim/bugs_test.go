@@ -152,8 +152,8 @@ func TestAMistakeInADutyReachesItsUser(t *testing.T) {
 	t.Run("a run that never ends, or kills its process", func(t *testing.T) {
 		out := signalAfter(t, b.command(t, "endless", "novasim run --seeds 0..100"), "is stuck", syscall.SIGTERM)
 		seed := find(t, out, `Interrupted while seed (\d+) was running`)[0]
-		find(t, b.output(t, "overflow", "novasim run --seeds 0..100"), `(?s)stack overflow.*labels:\{"seed": "`+seed+`"\}`)
-		find(t, b.output(t, "endless", "sim.test -test.timeout 10s -seed "+seed), `(?s)test timed out.*labels:\{"seed": "`+seed+`"\}`)
+		find(t, b.output(t, "overflow", "novasim run --seeds 0..100"), `(?s)stack overflow.*\{seed: `+seed+`\}`)
+		find(t, b.output(t, "endless", "sim.test -test.timeout 10s -seed "+seed), `(?s)test timed out.*\{seed: `+seed+`\}`)
 	})
 	t.Run("a panic keeps its line", func(t *testing.T) {
 		out := b.output(t, "index nil-map", "novasim run --all --seeds 0..24 --record panics")

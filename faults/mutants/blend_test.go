@@ -11,7 +11,7 @@ import (
 
 // blended is a toy whose functions are of every shape, and bugs of each.
 var blended = map[string]string{
-	"go.mod":         "module nova\n\ngo 1.26.0\n",
+	"go.mod":         "module nova\n\ngo 1.27.0\n",
 	"core/engine.go": "package core\n\nfunc Add(a, b int) (sum int) {\n\tsum = a + b\n\treturn\n}\n",
 	"core/duty/a.go": `package duty
 

@@ -147,7 +147,7 @@ func importsCore(file string) string {
 // toy is a module of the same shape as this one: a core, and a simulator whose
 // laws notice some of what is planted in it.
 var toy = map[string]string{
-	"go.mod":         "module nova\n\ngo 1.26.0\n",
+	"go.mod":         "module nova\n\ngo 1.27.0\n",
 	"core/engine.go": "package core\n\ntype Ms int64\n",
 	"core/duty/a.go": "package duty\n\nimport \"nova/core\"\n\nfunc Grace() core.Ms { return 10 }\n\nfunc Rare(n int) bool { return n == 12345 }\n",
 	"core/duty/b.go": "package duty\n\nfunc Name() string { return \"b\" }\n",

@@ -14,7 +14,7 @@ import (
 // breaks law 4 whatever is planted; the bug breaks it at each sixth, but for the
 // last range, and is met in the small worlds too.
 var ranged = map[string]string{
-	"go.mod":         "module nova\n\ngo 1.26.0\n",
+	"go.mod":         "module nova\n\ngo 1.27.0\n",
 	"core/engine.go": "package core\n\ntype Ms int64\n",
 	"core/duty/a.go": "package duty\n\nimport \"nova/core\"\n\nfunc Grace() core.Ms { return 10 }\n",
 	"planted/a.txt":  bug("the grace", "4", edit("core/duty/a.go", "return 10", "core.Planted(); return 5")),

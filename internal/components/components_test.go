@@ -23,8 +23,8 @@ func TestListFindsOnlyTheTestsOfComponents(t *testing.T) {
 
 func TestAFailureNamesItsCauseAndItsCase(t *testing.T) {
 	for output, want := range map[string]string{
-		"a.go:1: [rapid] failed after 3 tests: lost\nTo reproduce, specify -run=\"TestA\" -rapid.seed=7\n":  "lost; make components ONLY=x/TestA SEED=7",
-		"panic: nil\n\ngoroutine 8 [running labels:{\"seed\": \"4\"}]:\nnova/x.f()\n\t/src/x/a.go:3 +0x1\n": "panic: nil at x/a.go:3; make components ONLY=x/TestA SEED=4",
+		"a.go:1: [rapid] failed after 3 tests: lost\nTo reproduce, specify -run=\"TestA\" -rapid.seed=7\n": "lost; make components ONLY=x/TestA SEED=7",
+		"panic: nil\n\ngoroutine 8 [running] {seed: 4}:\nnova/x.f()\n\t/src/x/a.go:3 +0x1\n":               "panic: nil at x/a.go:3; make components ONLY=x/TestA SEED=4",
 		"=== RUN TestA\npanic: nil\n": "panic: nil; make components ONLY=x/TestA FIRST=1 SEEDS=9",
 	} {
 		if cause, repeat := (Cases{"x/TestA", 1, 9}).Failure(output); cause+"; "+repeat.Command() != want {

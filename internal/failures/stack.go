@@ -3,18 +3,16 @@ package failures
 import (
 	"context"
 	"fmt"
-	"os"
 	"path"
 	"regexp"
 	"runtime"
 	"runtime/pprof"
 	"strconv"
 	"strings"
-	"sync"
 )
 
 // UnderSeed calls run. If the process dumps its stacks meanwhile, as after a time-out, a stack overflow or SIGQUIT,
-// the heading of the goroutine has labels:{"seed": "7"}. So have those of the goroutines that run starts. The
+// the heading of the goroutine has {seed: 7}. So have those of the goroutines that run starts. The
 // options, if there are any, are a second label.
 func UnderSeed(seed uint64, options string, run func()) {
 	labels := []string{"seed", strconv.FormatUint(seed, 10)}
@@ -27,7 +25,6 @@ func UnderSeed(seed uint64, options string, run func()) {
 // Under is UnderSeed with any labels, given as pairs of a name and a value. If run panics, the labels stay for the
 // panic's dump. So a caller that recovers outside run must call ClearLabels.
 func Under(labels []string, run func()) {
-	showLabels()
 	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels(labels...)))
 	run()
 	ClearLabels()
@@ -36,13 +33,7 @@ func Under(labels []string, run func()) {
 // ClearLabels removes the labels of the calling goroutine.
 func ClearLabels() { pprof.SetGoroutineLabels(context.Background()) }
 
-// showLabels puts labels into stack dumps. Go 1.26 refuses this setting in a go:debug line. The user's settings
-// follow it, and so override it.
-var showLabels = sync.OnceFunc(func() {
-	_ = os.Setenv("GODEBUG", strings.TrimSuffix("tracebacklabels=1,"+os.Getenv("GODEBUG"), ",")) // The name is valid.
-})
-
-var seedLabel = regexp.MustCompile(`(?m)^goroutine .* labels:\{"seed": "(\d+)"`)
+var seedLabel = regexp.MustCompile(`(?m)^goroutine .* \{seed: (\d+)`)
 
 // SeedIn returns the first seed that the stack dump in a process's output names.
 func SeedIn(output string) (seed uint64, found bool) {

@@ -3,8 +3,7 @@ package s2
 import (
 	"cmp"
 	"encoding/json"
-
-	jsonv2 "github.com/go-json-experiment/json"
+	jsonv2 "encoding/json/v2"
 )
 
 // StorageClass says which stores take a stream's new records.

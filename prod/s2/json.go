@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -15,10 +17,6 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
-
-	jsonv2 "github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"nova/internal/linefile"
 )
@@ -65,7 +63,7 @@ func withoutBOM(body []byte) []byte { return bytes.TrimPrefix(body, []byte(linef
 
 // JSONOptions are those with which Nova reads JSON. A field's name may be in any case, and base64 may have line
 // ends. A repeated field, invalid UTF-8 and half a surrogate pair are errors.
-var JSONOptions = jsonv2.JoinOptions(jsonv2.MatchCaseInsensitiveNames(true), jsonv1.MatchCaseSensitiveDelimiter(true), jsonv1.ParseBytesWithLooseRFC4648(true))
+var JSONOptions = jsonv2.JoinOptions(jsonv2.MatchCaseInsensitiveNames(true), json.MatchCaseSensitiveDelimiter(true), json.ParseBytesWithLooseRFC4648(true))
 
 var onlyKnownFields = jsonv2.JoinOptions(JSONOptions, jsonv2.RejectUnknownMembers(true))
 

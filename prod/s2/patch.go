@@ -2,8 +2,7 @@ package s2
 
 import (
 	"encoding/json"
-
-	jsonv2 "github.com/go-json-experiment/json"
+	jsonv2 "encoding/json/v2"
 )
 
 // Change is a field of a patch. A field that is left out changes nothing. Null takes

@@ -13,7 +13,7 @@ import (
 func TestMakeBuildsAsReleasesAreBuilt(t *testing.T) {
 	tier.Tools(t)
 	for local, toolchain := range map[string]string{
-		"go1.26.0": "auto", "go1.27.3": "auto", "go1.28rc1": fittingRelease, "go1.28.0": fittingRelease, "go1.31.2": fittingRelease,
+		"go1.26.0": fittingRelease, "go1.27.3": "auto", "go1.28rc1": fittingRelease, "go1.28.0": fittingRelease, "go1.31.2": fittingRelease,
 	} {
 		fake := filepath.Join(t.TempDir(), "go")
 		script := "#!/bin/sh\nif [ $1 = env ]; then echo " + local + "; else echo $GOTOOLCHAIN $CGO_ENABLED; fi\n"

@@ -15,7 +15,7 @@ import (
 var baton string
 
 // fittingRelease is the release of Go for which the edits were written.
-const fittingRelease = "go1.26.8"
+const fittingRelease = "go1.27.5"
 
 // edit replaces the anchor in a file of the standard library. The anchor must occur once, or at
 // least once if all is set.
@@ -106,14 +106,20 @@ func edits() []edit {
 		once("math/rand/v2/rand.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.seededRand\n"),
 
 		// The order of a map depends on neither the process nor an address.
-		once("runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = seededMix(uint64(i) + 1)"),
-		once("runtime/alg.go", "uintptr(bootstrapRand())", "uintptr(seededMix(uint64(i) + 1))"),
+		once(mapsFolder+"runtime_alg.go", "key[i] = bootstrapRand()", "key[i] = (uint64(i) + 1) * 0x9e3779b97f4a7c15"),
+		once(mapsFolder+"runtime_alg.go", "uintptr(bootstrapRand())", "uintptr((uint64(i) + 1) * 0x9e3779b97f4a7c15)"),
 		once("runtime/rand.go", "func maps_rand() uint64 {\n", "@if seededHere() { return seeded.maps }\n"),
 		once("internal/sync/hashtriemap.go", "uintptr(runtime_rand())", "1"),
 		once(mapsFolder+"table.go", "const maxTableCapacity = 1024\n", addressHash),
 	}
-	for _, f := range []string{"map", "table", "runtime", "runtime_fast32", "runtime_fast64", "runtime_faststr"} {
+	for _, f := range []string{"map", "table", "runtime"} {
 		all = append(all, edit{file: mapsFolder + f + ".go", anchor: "typ.Hasher(", with: "seededHash(typ, ", all: true})
+	}
+	for _, f := range []string{"runtime_fast32", "runtime_fast64", "runtime_faststr"} {
+		all = append(all, edit{
+			file: mapsFolder + f + ".go", anchor: "if memHashAESImplemented && UseAeshash {", all: true,
+			with: "if k := key; true { hash = seededHash(typ, abi.NoEscape(unsafe.Pointer(&k)), 0) } else @",
+		})
 	}
 	return all
 }
