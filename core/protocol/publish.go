@@ -23,7 +23,7 @@ const (
 )
 
 var faultNames = [...]string{
-	"none", "source-gone", "source-damaged", "contradiction", "foreign-object", "mid-row", "nothing-lives", "output-damaged", "key-taken",
+	"none", "source-gone", "source-damaged", "contradiction", "mid-row", "nothing-lives", "output-damaged", "key-taken",
 }
 
 func (f Fault) String() string {

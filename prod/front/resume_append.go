@@ -20,6 +20,7 @@ func (h *handler) appendAcrossLeaders(w http.ResponseWriter, r *http.Request, q 
 		duplex.Enable(w, r)
 		return h.repeating(w, r, q, func(s Stream) error { return serve(w, new(*r), q, s) })
 	}
+	w = duplex.Unblocked(w, r)
 	source, done, err := h.admitToWindow(r, &q)
 	if err != nil {
 		return h.refuseUnread(w, r, err)

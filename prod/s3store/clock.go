@@ -2,7 +2,9 @@ package s3store
 
 import (
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptrace"
 	"sync/atomic"
 	"time"
 
@@ -79,16 +81,20 @@ func (d *dated) RoundTrip(r *http.Request) (*http.Response, error) {
 		r = new(*r)
 		r.Body = struct{ io.ReadCloser }{r.Body}
 	}
+	var conn net.Conn // of a conditional write
+	if r.Header.Get("If-None-Match") != "" {
+		r = r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { conn = c.Conn }}))
+	}
 	sent := d.clock.mono()
 	resp, err := d.next.RoundTrip(r)
 	d.renewed.Observe(resp, err)
 	if err == nil && r.ContentLength <= 0 { // the answer to an upload comes long after it was sent
 		d.clock.noteDate(resp.Header.Get("Date"), sent, d.clock.mono())
 	}
-	if err == nil && resp.StatusCode == http.StatusPreconditionFailed && resp.Header.Get("Server") == "MinIO" {
+	if err == nil && conn != nil && resp.ProtoMajor == 1 && resp.Body != http.NoBody && resp.StatusCode == http.StatusPreconditionFailed && resp.Header.Get("Server") == "MinIO" {
 		// MinIO hangs up after this answer without saying so, which would leave the next write
-		// undecided. An unread body keeps the connection out of the pool, and the status says all.
-		_ = resp.Body.Close()
+		// undecided. While the body is unread, no other request has the connection. The status says all.
+		_, _ = conn.Close(), resp.Body.Close()
 		resp.Body, resp.ContentLength = http.NoBody, 0
 	}
 	return resp, err

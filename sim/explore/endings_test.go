@@ -25,7 +25,7 @@ func TestASearchNamesItsWorldWhileItRunsAndAfterAPanic(t *testing.T) {
 		w.Actors[0].step = func(unsafe.Pointer, core.Turn, *core.Env) bool {
 			dump := make([]byte, 256)
 			dump = dump[:runtime.Stack(dump, false)]
-			if !strings.Contains(string(dump), `"world": "reap-two"`) || !slices.Equal(c.Running(), []string{w.Name}) {
+			if !strings.Contains(string(dump), `world: "reap-two"`) || !slices.Equal(c.Running(), []string{w.Name}) {
 				t.Errorf("the running worlds are %v, and a dump begins with %s", c.Running(), dump)
 			}
 			panic("a bug")

@@ -85,7 +85,7 @@ func TestClientsBeyondTheLimit(t *testing.T) {
 			expect(client(), "/readyz", 200, spareLife)
 
 			_ = follower.Body.Close()
-			synctest.Wait()
+			time.Sleep(time.Second) // net/http first tries to read the rest.
 			first.CloseIdleConnections()
 			synctest.Wait()
 			expect(client(), "/follow", 200, 0)

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/bloberror"
-	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/sas"
 
 	"nova/internal/provider"
 	"nova/internal/reload"
@@ -73,7 +72,7 @@ func (c *container) request(ctx context.Context, method, key string, query url.V
 		r.URL.Path += "/" + blobName(key)
 	}
 	r.URL.RawQuery = encode(query)
-	r.Header.Set("X-Ms-Version", sas.Version)
+	r.Header.Set("X-Ms-Version", apiVersion)
 	return r, nil
 }
 
@@ -291,3 +290,6 @@ func errorOf(answer *http.Response) *provider.Error {
 	}
 	return e
 }
+
+// apiVersion is one that all regions have. The SDK's own default may not have reached them yet.
+const apiVersion = "2026-06-06"

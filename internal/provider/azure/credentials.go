@@ -188,6 +188,7 @@ func signing(address string, sign func(sas.BlobSignatureValues) (sas.QueryParame
 	return func(r *http.Request, notAfter time.Time) error {
 		now := time.Now().UTC()
 		v := sas.BlobSignatureValues{StartTime: now.Add(-signatureLife), ExpiryTime: now.Add(signatureLife)} // An expiration policy requires the start.
+		v.Version = apiVersion
 		if !notAfter.IsZero() && notAfter.Before(v.ExpiryTime) {
 			v.ExpiryTime = notAfter.UTC() // It is cut to the second.
 		}
