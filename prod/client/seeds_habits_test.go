@@ -104,7 +104,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Nova-Full-Duplex", "true")
 	}
 	isSession := r.ContentLength < 0
-	if isSession && p.fullDuplex {
+	if isSession { // net/http then leaves the body alone.
 		w.Header().Set("Connection", "close")
 	}
 	if p.answersItself(w, r) {
@@ -119,6 +119,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.lastSession.Store(new(time.Now()))
 		x.holds, x.drops = p.holds, !r.Close && !p.fullDuplex
 		r.Body = io.NopCloser(x)
+		defer x.ended.Store(true)
 	} else if r.Method == http.MethodPost && r.ContentLength > 0 {
 		p.singles.Add(1)
 	}
@@ -176,7 +177,8 @@ type exchange struct {
 	moved func()
 
 	body  io.Reader
-	drops bool // net/http will read from the body before it sends the response's header
+	drops bool        // it discards a part of the body before it sends the response's header, as servers before Go 1.27 do
+	ended atomic.Bool // net/http has the body again
 	// bodyLock is taken before the body's own mutex, since a wait for a mutex stops the simulated clock.
 	bodyLock chan struct{}
 }
@@ -184,6 +186,9 @@ type exchange struct {
 func (x *exchange) Read(b []byte) (int, error) {
 	x.bodyLock <- struct{}{}
 	defer func() { <-x.bodyLock; x.moved() }()
+	if x.ended.Load() {
+		return 0, http.ErrBodyReadAfterClose
+	}
 	return x.body.Read(b)
 }
 
@@ -208,6 +213,7 @@ func (x *exchange) pass() error {
 		x.bodyLock <- struct{}{}
 		defer func() { <-x.bodyLock }()
 		x.drops = false
+		_, _ = io.CopyN(io.Discard, x.body, 256<<10+1) // The proxy's next read meets the same error.
 	}
 	if _, err := x.held.WriteTo(x.ResponseWriter); err != nil {
 		return err

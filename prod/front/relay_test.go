@@ -48,10 +48,10 @@ func TestAClosingLeaderLeavesConnectionsToOtherStarsAlone(t *testing.T) {
 				t.Fatal(err)
 			}
 			end()
-			_, _ = appends.up.Write(last) // After a stall of half a second the session has ended already.
-			for code, s := range map[s2.Code]*session{s2.CodeHotServer: appends, s2.CodeUnavailable: reads} {
-				if f := lastFrame(s); !strings.Contains(string(f.Body), string(code)) {
-					t.Errorf("%+v: want the end with %s", f, code)
+			_, _ = appends.up.Write(last)                  // After a stall of half a second the session has ended already.
+			for _, s := range []*session{appends, reads} { // No other leader takes the stream.
+				if f := lastFrame(s); !strings.Contains(string(f.Body), string(s2.CodeHotServer)) {
+					t.Errorf("%+v: want the end with %s", f, s2.CodeHotServer)
 				}
 			}
 		})

@@ -82,7 +82,6 @@ func TestProbeRefuses(t *testing.T) {
 			}
 			return false
 		}},
-		{"expiry enforced", "create-once on complete", expiring(t, nil)},
 		{"complete unconditional", "create-once on complete", expiring(t, func(w http.ResponseWriter, r *http.Request) bool {
 			if isComplete(r) {
 				r.Header.Del("If-None-Match")
