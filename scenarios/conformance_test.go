@@ -15,20 +15,20 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
+	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
+	"nova/prod/conformance"
+	"nova/prod/driver"
 	"nova/prod/embedded"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
-	"nova/prod/exec"
-	"nova/prod/s3store"
-	"nova/scenarios"
+	"nova/prod/meta/etcd"
+	"nova/prod/store"
 	"nova/sim/world"
 )
 
 // blob is the suite's blob: the simulator's, so that both kinds of host have the
 // same bytes.
 var blob = sync.OnceValue(func() string {
-	b := world.BlobRange(1, 0, scenarios.BlobSize)
+	b := world.BlobRange(1, 0, conformance.BlobSize)
 	return b.Read(0, b.Size())
 })
 
@@ -36,16 +36,16 @@ var buckets = [2]core.Store{"alpha", "beta"}
 
 // conform runs every case, each under a prefix of its own. The cases that are named as known faults
 // of the server must fail, and all others pass.
-func conform(t *testing.T, h scenarios.Host, now func() core.Ms, partMin int64, knownFaults ...string) {
-	cases := scenarios.Cases()
+func conform(t *testing.T, h conformance.Host, now func() core.Ms, partMin int64, knownFaults ...string) {
+	cases := conformance.Cases()
 	for _, name := range knownFaults {
-		if !slices.ContainsFunc(cases, func(c scenarios.Case) bool { return c.Name == name }) {
+		if !slices.ContainsFunc(cases, func(c conformance.Case) bool { return c.Name == name }) {
 			t.Errorf("the known fault %q names no case", name)
 		}
 	}
 	for i, c := range cases {
 		t.Run(strings.ReplaceAll(c.Name, " ", "-"), func(t *testing.T) {
-			setting := scenarios.Setting{Host: h, Stores: buckets, Prefix: fmt.Sprintf("c%02d/", i), Now: now, PartMin: partMin,
+			setting := conformance.Setting{Host: h, Stores: buckets, Prefix: fmt.Sprintf("c%02d/", i), Now: now, PartMin: partMin,
 				Blob: func(off, n int64) string { return blob()[off : off+n] }}
 			if !slices.Contains(knownFaults, c.Name) {
 				c.Run(t, setting)
@@ -131,7 +131,7 @@ func TestWorldConforms(t *testing.T) {
 // real is the production driver over some servers.
 type real struct {
 	t      *testing.T
-	driver *exec.Driver
+	driver *driver.Driver
 	client *clientv3.Client
 	admin  *clientv3.Client
 	meta   *meta
@@ -140,10 +140,10 @@ type real struct {
 // meta is the metastore of a process that can lose its session and get another.
 type meta struct {
 	mu sync.Mutex
-	at *etcdmeta.Store
+	at *etcd.Store
 }
 
-func (m *meta) now() *etcdmeta.Store {
+func (m *meta) now() *etcd.Store {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.at
@@ -163,8 +163,8 @@ func (m *meta) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
 
 func (r *real) Do(op core.Op) core.Reply { return r.driver.Do(context.Background(), op) }
 
-func (r *real) open() *etcdmeta.Store {
-	s, err := etcdmeta.Open(etcdmeta.Config{Client: r.client, Prefix: "/conform/", SessionTTL: 5000, Log: slog.New(slog.DiscardHandler)})
+func (r *real) open() *etcd.Store {
+	s, err := etcd.Open(etcd.Config{Client: r.client, Prefix: "/conform/", SessionTTL: 5000, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -212,7 +212,7 @@ func (sinks) Put(int, []byte) error { return nil }
 
 // newReal makes the driver. client calls etcd the way that is to be tested,
 // endpoints are for the administration.
-func newReal(t *testing.T, client *clientv3.Client, endpoints []string, s3 s3store.Config, names [2]string) *real {
+func newReal(t *testing.T, client *clientv3.Client, endpoints []string, s3 store.Config, names [2]string) *real {
 	t.Helper()
 	admin, err := clientv3.New(clientv3.Config{Endpoints: endpoints})
 	if err != nil {
@@ -225,15 +225,15 @@ func newReal(t *testing.T, client *clientv3.Client, endpoints []string, s3 s3sto
 	r := &real{t: t, client: client, admin: admin}
 	r.meta = &meta{at: r.open()}
 	t.Cleanup(func() { _ = r.meta.now().Close(context.Background()) })
-	end, err := s3store.Connect(s3)
+	end, err := store.Connect(s3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(end.Close)
 	d := core.SpecDials()
-	o := exec.Options{Dials: d, Meta: r.meta, Stores: map[core.Store]exec.ObjectStore{}, Blobs: blobs{}, Sinks: sinks{}, Log: slog.New(slog.DiscardHandler)}
+	o := driver.Options{Dials: d, Meta: r.meta, Stores: map[core.Store]driver.ObjectStore{}, Blobs: blobs{}, Sinks: sinks{}, Log: slog.New(slog.DiscardHandler)}
 	for i, b := range buckets {
-		s, err := end.Store(b, s3store.Bucket{Name: names[i]})
+		s, err := end.Store(b, store.Bucket{Name: names[i]})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -243,7 +243,7 @@ func newReal(t *testing.T, client *clientv3.Client, endpoints []string, s3 s3sto
 		}
 		o.Stores[b] = s
 	}
-	if r.driver, err = exec.New(o); err != nil {
+	if r.driver, err = driver.New(o); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.driver.Close)
@@ -252,8 +252,8 @@ func newReal(t *testing.T, client *clientv3.Client, endpoints []string, s3 s3sto
 
 func wall() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 
-func config(e embedded.Endpoint) s3store.Config {
-	return s3store.Config{URL: e.URL, Region: e.Region, AccessKey: e.AccessKey, SecretKey: e.SecretKey, AllowVersioning: e.Versioned}
+func config(e embedded.Endpoint) store.Config {
+	return store.Config{URL: e.URL, Region: e.Region, AccessKey: e.AccessKey, SecretKey: e.SecretKey, AllowVersioning: e.Versioned}
 }
 
 var names = [2]string{"alpha", "beta-1"}

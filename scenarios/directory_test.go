@@ -7,10 +7,10 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/prod/dirstore"
-	"nova/prod/exec"
-	"nova/prod/s3store"
-	"nova/scenarios"
+	"nova/prod/conformance"
+	"nova/prod/driver"
+	"nova/prod/store"
+	"nova/prod/store/dir"
 )
 
 // Spec R15, R57, SR21, C41.
@@ -21,16 +21,16 @@ func TestDirectoriesConform(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	log, cluster := slog.New(slog.DiscardHandler), format.Cluster{ID: s3store.NewID(), Name: "test"}
-	o := exec.Options{Dials: core.SpecDials(), Meta: &meta{}, Stores: map[core.Store]exec.ObjectStore{}, Blobs: blobs{}, Sinks: sinks{}, Log: log}
+	log, cluster := slog.New(slog.DiscardHandler), format.Cluster{ID: store.NewID(), Name: "test"}
+	o := driver.Options{Dials: core.SpecDials(), Meta: &meta{}, Stores: map[core.Store]driver.ObjectStore{}, Blobs: blobs{}, Sinks: sinks{}, Log: log}
 	for _, name := range buckets {
-		dir, err := dirstore.Own(t.Context(), dirstore.Config{Dir: t.TempDir(), Log: log, OnFailure: func(err error) { t.Error(err) }})
+		folder, err := dir.Own(t.Context(), dir.Config{Dir: t.TempDir(), Log: log, OnFailure: func(err error) { t.Error(err) }})
 		must(err)
-		t.Cleanup(dir.Close)
-		endpoint, err := s3store.Connect(s3store.Config{Backend: dir, Cluster: cluster})
+		t.Cleanup(folder.Close)
+		endpoint, err := store.Connect(store.Config{Backend: folder, Cluster: cluster})
 		must(err)
 		t.Cleanup(endpoint.Close)
-		store, err := endpoint.Store(name, s3store.Bucket{Name: dirstore.Name})
+		store, err := endpoint.Store(name, store.Bucket{Name: dir.Name})
 		must(err)
 		if reply, _ := store.Do(t.Context(), core.Stat(core.Obj{Store: name, Key: "k"}), nil); reply.Outcome != core.Unknown {
 			t.Errorf("a directory without the cluster's object answers %s", reply.Outcome)
@@ -41,12 +41,12 @@ func TestDirectoriesConform(t *testing.T) {
 		must(err)
 		o.Stores[name] = store
 	}
-	driver, err := exec.New(o)
+	driver, err := driver.New(o)
 	must(err)
 	t.Cleanup(driver.Close)
-	for i, c := range scenarios.StoreCases {
+	for i, c := range conformance.StoreCases {
 		t.Run(c.Name, func(t *testing.T) {
-			c.Run(t, scenarios.Setting{Host: &real{driver: driver}, Stores: buckets, Prefix: fmt.Sprintf("c%02d/", i), Now: wall,
+			c.Run(t, conformance.Setting{Host: &real{driver: driver}, Stores: buckets, Prefix: fmt.Sprintf("c%02d/", i), Now: wall,
 				Blob: func(off, n int64) string { return blob()[off : off+n] }})
 		})
 	}

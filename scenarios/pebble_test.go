@@ -11,16 +11,16 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"nova/internal/pebblemeta"
-	"nova/internal/pebblemeta/etcdsocket"
+	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
-	"nova/prod/exec"
+	"nova/prod/driver"
+	"nova/prod/meta/etcd"
+	"nova/prod/meta/pebble"
+	"nova/prod/meta/pebble/etcdsocket"
 )
 
-func openPebble(t *testing.T) *pebblemeta.Database {
-	db, err := pebblemeta.Open(pebblemeta.Config{
+func openPebble(t *testing.T) *pebble.Database {
+	db, err := pebble.Open(pebble.Config{
 		Dir: "pebble", FS: vfs.NewMem(), Create: true, MemoryBytes: 1 << 20, History: time.Hour, Quota: 1 << 30,
 		Exit: func(err error) { panic(err) }, Log: slog.New(slog.DiscardHandler),
 	})
@@ -31,7 +31,7 @@ func openPebble(t *testing.T) *pebblemeta.Database {
 	return db
 }
 
-func openPebbleBySocket(t *testing.T) exec.Database {
+func openPebbleBySocket(t *testing.T) driver.Database {
 	dir, err := os.MkdirTemp("", "socket") // The path of t.TempDir can be too long for a socket.
 	if err != nil {
 		t.Fatal(err)
@@ -42,24 +42,24 @@ func openPebbleBySocket(t *testing.T) exec.Database {
 		t.Fatal(err)
 	}
 	t.Cleanup(etcdsocket.Serve(listener, openPebble(t), "/conform/").Close)
-	client, err := clientv3.New(etcdmeta.ClientConfig([]string{"unix://" + listener.Addr().String()}))
+	client, err := clientv3.New(etcd.ClientConfig([]string{"unix://" + listener.Addr().String()}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = client.Close() })
-	return etcdmeta.Database{Client: client, Prefix: "/conform/"}
+	return etcd.Database{Client: client, Prefix: "/conform/"}
 }
 
 func TestPebbleConforms(t *testing.T) {
 	tier.Processes(t)
-	for name, open := range map[string]func(*testing.T) exec.Database{
-		"direct": func(t *testing.T) exec.Database { return openPebble(t) },
+	for name, open := range map[string]func(*testing.T) driver.Database{
+		"direct": func(t *testing.T) driver.Database { return openPebble(t) },
 		"socket": openPebbleBySocket,
 	} {
 		t.Run(name, func(t *testing.T) {
 			runMetastoreCases(t, open(t))
 			t.Run("random", func(t *testing.T) {
-				etcd := etcdmeta.Database{Client: embeddedtest.Start(t).Client(), Prefix: "/conform/"}
+				etcd := etcd.Database{Client: embeddedtest.Start(t).Client(), Prefix: "/conform/"}
 				pebble := newMetastore(t, open(t), longTTL)
 				pebble.keepsNamedOnly = true
 				compareAtRandom(t, newMetastore(t, etcd, longTTL), pebble)

@@ -10,28 +10,28 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/pgtest"
 	"nova/internal/testkit/tier"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
-	"nova/prod/exec"
-	"nova/prod/pgmeta"
-	"nova/scenarios"
+	"nova/prod/conformance"
+	"nova/prod/driver"
+	"nova/prod/meta/etcd"
+	"nova/prod/meta/postgres"
 )
 
 // metastore is a host without buckets.
 type metastore struct {
 	t       *testing.T
-	db      exec.Database
+	db      driver.Database
 	ttl     core.Ms
-	session exec.Session
+	session driver.Session
 	// keepsNamedOnly is set for a store that can read an old revision only if a page has named it.
 	keepsNamedOnly bool
 }
 
 const longTTL = core.Ms(3_600_000)
 
-func newMetastore(t *testing.T, db exec.Database, ttl core.Ms) *metastore {
+func newMetastore(t *testing.T, db driver.Database, ttl core.Ms) *metastore {
 	m := &metastore{t: t, db: db, ttl: ttl}
 	m.begin()
 	t.Cleanup(func() { _ = m.session.Close(context.Background()) })
@@ -84,20 +84,20 @@ func (m *metastore) AbandonSession() {
 func TestPostgresConforms(t *testing.T) {
 	tier.Tools(t)
 	server := pgtest.Start(t)
-	open := func(url, schema string) exec.Database {
-		db, err := pgmeta.Open(t.Context(), pgmeta.Config{URL: url, Schema: schema, Create: true})
+	open := func(url, schema string) driver.Database {
+		db, err := postgres.Open(t.Context(), postgres.Config{URL: url, Schema: schema, Create: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(db.Close)
 		return db
 	}
-	etcd := etcdmeta.Database{Client: embeddedtest.Start(t).Client(), Prefix: "/conform/"}
+	etcd := etcd.Database{Client: embeddedtest.Start(t).Client(), Prefix: "/conform/"}
 	direct := open(server.URL(), "direct")
 	t.Run("random", func(t *testing.T) {
 		compareAtRandom(t, newMetastore(t, etcd, longTTL), newMetastore(t, direct, longTTL))
 	})
-	for name, db := range map[string]exec.Database{"etcd": etcd, "direct": direct, "pgbouncer": open(server.Bouncer(), "pooled")} {
+	for name, db := range map[string]driver.Database{"etcd": etcd, "direct": direct, "pgbouncer": open(server.Bouncer(), "pooled")} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runMetastoreCases(t, db)
@@ -105,8 +105,8 @@ func TestPostgresConforms(t *testing.T) {
 	}
 }
 
-func runMetastoreCases(t *testing.T, db exec.Database) {
-	for i, c := range scenarios.Cases() {
+func runMetastoreCases(t *testing.T, db driver.Database) {
+	for i, c := range conformance.Cases() {
 		kind, _, _ := strings.Cut(c.Name, ":")
 		if !slices.Contains([]string{"get", "scan", "txn", "session"}, kind) {
 			continue
@@ -116,7 +116,7 @@ func runMetastoreCases(t *testing.T, db exec.Database) {
 			ttl = 3000
 		}
 		t.Run(c.Name, func(t *testing.T) {
-			c.Run(t, scenarios.Setting{Host: newMetastore(t, db, ttl), Prefix: fmt.Sprintf("c%02d/", i)})
+			c.Run(t, conformance.Setting{Host: newMetastore(t, db, ttl), Prefix: fmt.Sprintf("c%02d/", i)})
 		})
 	}
 }
@@ -156,7 +156,7 @@ func compareAtRandom(t *testing.T, etcd, other *metastore) {
 		both(core.ScanAt(randomKey(r), randomKey(r), 1+r.IntN(8), anyRevision()))
 		both(core.ScanAt(randomKey(r), "", 1+r.IntN(200), anyRevision()))
 		scans := []core.Op{core.Scan(randomKey(r), "", 3), core.Scan(randomKey(r), "s", 1)}
-		pages, err := exec.ScanMany(t.Context(), other.session, scans)
+		pages, err := driver.ScanMany(t.Context(), other.session, scans)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/scenarios"
+	"nova/prod/conformance"
 	"nova/sim/world"
 )
 
@@ -104,8 +104,8 @@ func TestSuiteHasTeeth(t *testing.T) {
 		l.PartMin = 4096
 		b.simulated = simulated{now: 1_000_000, w: world.New(l, world.Dialect{RepeatComplete: core.OK}, buckets[:]...)}
 		var failed counted
-		for i, c := range scenarios.Cases() {
-			c.Run(&failed, scenarios.Setting{Host: b, Stores: buckets, Prefix: string(rune('A'+i)) + "/", Now: b.Now, PartMin: l.PartMin,
+		for i, c := range conformance.Cases() {
+			c.Run(&failed, conformance.Setting{Host: b, Stores: buckets, Prefix: string(rune('A'+i)) + "/", Now: b.Now, PartMin: l.PartMin,
 				Blob: func(off, n int64) string { return blob()[off : off+n] }})
 		}
 		if failed.n == 0 {

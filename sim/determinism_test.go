@@ -227,7 +227,7 @@ func TestRandomPlans(t *testing.T) {
 		if test.Failed() {
 			return
 		}
-		if run := runner.Run(c); run.Report.Breach != nil {
+		if run := seedRunner.Run(c); run.Report.Breach != nil {
 			found.announce(test, run)
 			test.Errorf("The plan %q has violated an invariant, as printed above. The further tests of seeds are skipped. Repeat it: %s", p, again)
 		}
@@ -267,7 +267,7 @@ func FuzzTape(f *testing.F) {
 	f.Add([]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16})
 	for seed := range uint64(3) {
 		var b []byte
-		for _, c := range runner.Run(sim.Config{Seed: seed, Effects: 150, Scene: clients.Nova}).Report.Tape {
+		for _, c := range seedRunner.Run(sim.Config{Seed: seed, Effects: 150, Scene: clients.Nova}).Report.Tape {
 			b = binary.AppendUvarint(b, uint64(c))
 		}
 		f.Add(b[:min(len(b), 1000)])
@@ -284,7 +284,7 @@ func FuzzTape(f *testing.F) {
 		plan := faults.DrawPlan(uint64(len(choices)))
 		const effects = 600
 		run := func() *sim.Report {
-			run := runner.Run(sim.Config{Tape: choices, Plan: &plan, Effects: effects, Scene: clients.Nova})
+			run := seedRunner.Run(sim.Config{Tape: choices, Plan: &plan, Effects: effects, Scene: clients.Nova})
 			found.announce(t, run)
 			return run.Report
 		}

@@ -15,8 +15,8 @@ import (
 
 	"nova/internal/failures"
 	"nova/internal/human"
-	"nova/internal/simrun"
 	"nova/sim"
+	"nova/sim/runner"
 	"nova/sim/story"
 )
 
@@ -30,8 +30,8 @@ const mostViolations = 5
 const mostRecordBytes = 16 << 20
 
 var (
-	runner = simrun.Runner{Parallel: runtime.GOMAXPROCS(0)}
-	found  = findings{kinds: map[string]bool{}}
+	seedRunner = runner.Runner{Parallel: runtime.GOMAXPROCS(0)}
+	found      = findings{kinds: map[string]bool{}}
 )
 
 // findings are the violations that the tests of this process have found.
@@ -40,12 +40,12 @@ type findings struct {
 
 	mu      sync.Mutex // is held while a violation is printed and recorded; runs do not wait for it
 	kinds   map[string]bool
-	records simrun.Records
+	records runner.Records
 }
 
 // announce prints and records a run's violation, if it is the first of its kind. It writes to standard output,
 // because Go holds a test's own log back until the test ends, and discards it at a time-out.
-func (f *findings) announce(t testing.TB, run simrun.Run) {
+func (f *findings) announce(t testing.TB, run runner.Run) {
 	if run.Report.Breach == nil {
 		return
 	}
@@ -57,7 +57,7 @@ func (f *findings) announce(t testing.TB, run simrun.Run) {
 		return
 	}
 	f.kinds[kind] = true
-	fmt.Print(simrun.Violation(run))
+	fmt.Print(runner.Violation(run))
 	path, err := f.records.Write(run)
 	if err != nil {
 		t.Error(err)
@@ -65,7 +65,7 @@ func (f *findings) announce(t testing.TB, run simrun.Run) {
 	if path != "" {
 		path = filepath.Join(*recordFlag, filepath.Base(path))
 	}
-	fmt.Print(simrun.Novasim.Commands(run, path))
+	fmt.Print(runner.Novasim.Commands(run, path))
 }
 
 // nameSeedsOnSignal makes Ctrl-C name the seeds that are running, before it ends the process.
@@ -74,9 +74,9 @@ func nameSeedsOnSignal() {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		<-signals
-		unfinished := runner.Unfinished()
+		unfinished := seedRunner.Unfinished()
 		found.mu.Lock() // A record is written to its end.
-		fmt.Print(simrun.Novasim.Interrupted(unfinished), "FAIL: the tests were interrupted.\n")
+		fmt.Print(runner.Novasim.Interrupted(unfinished), "FAIL: the tests were interrupted.\n")
 		os.Exit(1)
 	}()
 }
@@ -93,7 +93,7 @@ func skipAfterViolation(t testing.TB) {
 func mustHold(t *testing.T, c sim.Config) *sim.Report {
 	t.Helper()
 	skipAfterViolation(t)
-	run := runner.Run(c)
+	run := seedRunner.Run(c)
 	if found.announce(t, run); run.Report.Breach != nil {
 		t.Fatal("A run has violated an invariant, as printed above. The further tests of seeds are skipped.")
 	}
@@ -102,12 +102,12 @@ func mustHold(t *testing.T, c sim.Config) *sim.Report {
 
 // eachSeed runs so many seeds from that of a configuration on, and passes their reports to take, in order. It ends the
 // test if an invariant is violated, or if no seed has injected the fault at a target of the plan.
-func eachSeed(t *testing.T, c sim.Config, seeds uint64, take func(*sim.Report)) *simrun.Range {
+func eachSeed(t *testing.T, c sim.Config, seeds uint64, take func(*sim.Report)) *runner.Range {
 	t.Helper()
 	skipAfterViolation(t)
-	result := &simrun.Range{Config: c, From: c.Seed, To: c.Seed + seeds}
-	var violations []simrun.Run
-	runner.Each(context.Background(), c, seeds, func(run simrun.Run) { found.announce(t, run) }, func(run simrun.Run) bool {
+	result := &runner.Range{Config: c, From: c.Seed, To: c.Seed + seeds}
+	var violations []runner.Run
+	seedRunner.Each(context.Background(), c, seeds, func(run runner.Run) { found.announce(t, run) }, func(run runner.Run) bool {
 		result.Add(run)
 		take(run.Report)
 		if run.Report.Breach != nil {
@@ -119,14 +119,14 @@ func eachSeed(t *testing.T, c sim.Config, seeds uint64, take func(*sim.Report)) 
 		t.Fatal(summary(result, violations))
 	}
 	if result.Missed() != nil {
-		t.Fatal(simrun.Novasim.MissedTargets(result, ""))
+		t.Fatal(runner.Novasim.MissedTargets(result, ""))
 	}
 	return result
 }
 
 // summary lists the violations of a range by their kinds, each with its first seed. Unlike the lines of announce, it
 // does not depend on the order in which runs have ended.
-func summary(r *simrun.Range, violations []simrun.Run) string {
+func summary(r *runner.Range, violations []runner.Run) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d of %s violated an invariant.\n", r.Broken, human.Count(r.Runs, "seed"))
 	counts := map[string]int{}
@@ -137,12 +137,12 @@ func summary(r *simrun.Range, violations []simrun.Run) string {
 		breach := run.Report.Breach.String()
 		if kind := failures.Kind(breach); counts[kind] > 0 {
 			fmt.Fprintf(&b, "%d × like seed %d: %s\n    repeat it: %s\n    shrink it: %s shrink %s\n", counts[kind], run.Config.Seed,
-				story.ShortKey(breach), run.Report.Again(), simrun.Novasim, simrun.Arguments(run.Config, run.Report))
+				story.ShortKey(breach), run.Report.Again(), runner.Novasim, runner.Arguments(run.Config, run.Report))
 			delete(counts, kind)
 		}
 	}
 	if next := r.From + uint64(r.Runs); next != r.To {
-		fmt.Fprintf(&b, "The test stops after %d violations. This runs all its other seeds: %s --all", mostViolations, simrun.Novasim.RunCommand(&r.Config, next, r.To))
+		fmt.Fprintf(&b, "The test stops after %d violations. This runs all its other seeds: %s --all", mostViolations, runner.Novasim.RunCommand(&r.Config, next, r.To))
 	}
 	return strings.TrimSpace(b.String())
 }

@@ -15,11 +15,11 @@ import (
 
 	"nova/faults/boundaries"
 	"nova/internal/human"
-	"nova/internal/simrun"
 	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/coverage"
+	"nova/sim/runner"
 	"nova/sim/story"
 )
 
@@ -126,7 +126,7 @@ func readFlags() (err error) {
 	default:
 		chosenSeeds = 24
 	}
-	options := simrun.Options{Plan: *planFlag, Effects: int(*effectsFlag), Instant: *instantFlag, Restores: *restoreFlag, NoBackups: *bareFlag}
+	options := runner.Options{Plan: *planFlag, Effects: int(*effectsFlag), Instant: *instantFlag, Restores: *restoreFlag, NoBackups: *bareFlag}
 	chosen, err = options.Config(first)
 	return err
 }
@@ -179,7 +179,7 @@ func printRun(t *testing.T, c sim.Config) {
 		events = append(events, e)
 		overview.Watch(e)
 	}
-	run := runner.Run(c)
+	run := seedRunner.Run(c)
 	r := run.Report
 	if isFlagGiven("lines") {
 		fmt.Println(tail(log.String(), int(min(*linesFlag, uint64(r.Lines)))))
@@ -193,7 +193,7 @@ func printRun(t *testing.T, c sim.Config) {
 			fmt.Printf("For the log, add -lines %d. For a page: nova sim replay SEED --html FILE\n", r.Lines)
 		}
 	}
-	result := simrun.Range{Config: c, From: c.Seed, To: c.Seed + 1}
+	result := runner.Range{Config: c, From: c.Seed, To: c.Seed + 1}
 	result.Add(run)
 	if r.Breach != nil {
 		fmt.Print(story.Tell(events, r.Breach).Text(), "\n\n")
@@ -201,7 +201,7 @@ func printRun(t *testing.T, c sim.Config) {
 		t.Errorf("Seed %d has violated an invariant, as printed above. This test repeats it: %s", c.Seed, r.Again())
 	}
 	if result.Missed() != nil {
-		t.Error(simrun.Novasim.MissedTargets(&result, ""))
+		t.Error(runner.Novasim.MissedTargets(&result, ""))
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/poll"
 	"nova/internal/testkit/tier"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // failedHandover reports whether a server's log shows that its handover has failed, and not by a stall.
@@ -73,12 +73,12 @@ func TestDaemons(t *testing.T) {
 	t.Setenv(servercmd.ReaderKeyEnv, "reader")
 	t.Setenv(servercmd.ReaderSecretEnv, "secret")
 	_, cache := daemonOf(t, []string{"cache", "--s3", at[2], "--listen", "127.0.0.1:0", "--cluster", id}, `for="S3 clients" address=(\S+)`)
-	end, err := s3store.Connect(s3store.Config{URL: "http://" + cache[0], AccessKey: "reader", SecretKey: "secret"})
+	end, err := store.Connect(store.Config{URL: "http://" + cache[0], AccessKey: "reader", SecretKey: "secret"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer end.Close()
-	through, _ := end.Store("nova-standard", s3store.Bucket{Name: "nova-standard"})
+	through, _ := end.Store("nova-standard", store.Bucket{Name: "nova-standard"})
 	for key, want := range map[string]core.Outcome{id + "/nova/cluster": core.OK, "elsewhere/nova/cluster": core.Refused} {
 		if r, err := through.Do(t.Context(), core.ReadRange(core.Obj{Store: "nova-standard", Key: key}, 0, 1), nil); r.Outcome != want {
 			t.Errorf("%s through the cache: %s, %v", key, r.Outcome, err)

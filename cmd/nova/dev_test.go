@@ -8,10 +8,10 @@ import (
 
 	"nova/cmd/internal/cmdio"
 	"nova/cmd/internal/target"
-	"nova/internal/datadir"
 	"nova/internal/testkit/cmdtest"
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
+	"nova/prod/datadir"
 )
 
 // choosesDev reports whether a command line would act on a nova dev. It connects to nothing.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"nova/internal/testkit/tier"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Requests of one kind differ only in numbers and random names. Those of probes fail only for one command.
@@ -50,7 +50,7 @@ func storeCommands() map[string]func(*simulated) error {
 		"init": func(c *simulated) error {
 			c.star.kill()
 			c.loseMetastore()
-			c.s3.Prefix = s3store.NewID()[:16]
+			c.s3.Prefix = store.NewID()[:16]
 			return running("init --name new")(c)
 		},
 		"bucket repair-identity": func(c *simulated) error {

@@ -16,14 +16,14 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/restore"
-	"nova/internal/commands/transfer"
 	"nova/internal/testkit/tier"
 	"nova/internal/wait"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
-	"nova/prod/wiring"
+	"nova/prod/server"
+	"nova/prod/store"
+	"nova/prod/transfer"
 )
 
 // quirk sees each request to the buckets first, and may answer it.
@@ -47,10 +47,10 @@ func (c *simulated) takeOver() error {
 	ctx, cancel := context.WithTimeout(c.Context(), time.Hour)
 	defer cancel()
 	config := c.config()
-	server := wiring.Server{
+	server := server.Server{
 		TakeOver: true, Log: config.Log, Unready: func(string) {},
-		Connect: func(context.Context) (wiring.Connection, error) {
-			return wiring.Connection{Config: config, Close: func() {}}, nil
+		Connect: func(context.Context) (server.Connection, error) {
+			return server.Connection{Config: config, Close: func() {}}, nil
 		},
 		RunRestore: func(ctx context.Context, c daemon.Config, o daemon.RestoreOptions) error {
 			_, err := daemon.Restore(ctx, c, o)
@@ -86,7 +86,7 @@ func (c *simulated) recoverLogs() error {
 func (c *simulated) copyToSecond() error {
 	to := c.s3
 	to.Renamed = map[string]string{homeBucket: secondBucket}
-	target := mirror.Target{Place: "s3://" + secondBucket, Open: func(context.Context) (s3store.Config, error) { return to, nil }}
+	target := mirror.Target{Place: "s3://" + secondBucket, Open: func(context.Context) (store.Config, error) { return to, nil }}
 	_, err := mirror.Run(c.Context(), mirror.Source{Config: c.s3, Store: homeBucket}, target, mirror.Options{Log: c.config().Log})
 	return err
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"nova/internal/testkit/tier"
-	"nova/prod/overview"
+	"nova/prod/status"
 )
 
 func TestStatusAndConsolesPriceRequestsByTheirFlags(t *testing.T) {
@@ -18,7 +18,7 @@ func TestStatusAndConsolesPriceRequestsByTheirFlags(t *testing.T) {
 	deadline := time.Now().Add(2 * time.Minute)
 	for console, want := range map[string]string{
 		at[0]: "at $7 for 1,000 PUTs or LISTs and $0.0004 for",
-		"http://" + auditor[0] + overview.ConsolePath: "at $0.005 for 1,000 PUTs or LISTs and $0.25 for",
+		"http://" + auditor[0] + status.ConsolePath: "at $0.005 for 1,000 PUTs or LISTs and $0.25 for",
 	} {
 		for page := ""; !strings.Contains(page, want); time.Sleep(100 * time.Millisecond) {
 			if page = pageAt(t, console+"status"); time.Now().After(deadline) {
@@ -26,7 +26,7 @@ func TestStatusAndConsolesPriceRequestsByTheirFlags(t *testing.T) {
 			}
 		}
 	}
-	var status overview.Status
+	var status status.Status
 	for ; status.Usage.Requests["get"] == 0; time.Sleep(100 * time.Millisecond) {
 		_, out, errs := nova(t, "", "status", "--json", "--no-stores", "--etcd", at[1], "--local-dials", "--price-per-1000-puts", "0", "--price-per-1000-gets", "1")
 		if err := json.Unmarshal([]byte(out), &status); err != nil || time.Now().After(deadline) {

@@ -10,16 +10,16 @@ import (
 	"syscall"
 	"testing"
 
+	"nova/internal/testkit/memory"
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
-	"nova/prod/front"
-	"nova/prod/front/memory"
+	"nova/prod/api"
 )
 
 // serverWithOneRecord has the stream s, in memory.
 func serverWithOneRecord(t *testing.T) *httptest.Server {
-	s := httptest.NewUnstartedServer(front.New(front.Config{Service: memory.New("nova-default")}))
-	front.Speak(s.Config)
+	s := httptest.NewUnstartedServer(api.New(api.Config{Service: memory.New("nova-default")}))
+	api.Speak(s.Config)
 	s.Start()
 	t.Cleanup(s.Close)
 	for _, verb := range []string{"create", "append"} {

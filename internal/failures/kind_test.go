@@ -42,7 +42,7 @@ func TestFailuresAreToldApart(t *testing.T) {
 
 func TestTheMessageOfAProcessIsFound(t *testing.T) {
 	const stack = "\n\ngoroutine 7 [running]:\nruntime.gopanic()\n\t/go/src/runtime/panic.go:8 +0x1\n" +
-		"nova/prod/front.(*handler).read(0x1)\n\t/src/nova/prod/front/read.go:36 +0x2\n"
+		"nova/prod/api.(*handler).read(0x1)\n\t/src/nova/prod/api/read.go:36 +0x2\n"
 	for output, want := range map[string]string{
 		"--- FAIL: TestX (1s)\n    host_test.go:12: a record is lost\n    host_test.go:19: its log is 7.log\n": "a record is lost",
 		"--- FAIL: TestX (1s)\npanic: send on closed channel" + stack:                                          "panic: send on closed channel at front/read.go:36",

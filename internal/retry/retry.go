@@ -1,6 +1,6 @@
 // Package retry has the one loop that repeats a request to a store.
 //
-// prod/s3store runs it around every read, delete and page of a listing, so no caller needs its own. A caller with
+// prod/store runs it around every read, delete and page of a listing, so no caller needs its own. A caller with
 // other limits, such as the driver with its budgets, runs it further out. The store then sends once, so that the
 // tries do not multiply.
 package retry

@@ -1,4 +1,4 @@
-// Package vfs is what prod/dirstore needs of its machine. In production that is the operating system,
+// Package vfs is what prod/store/dir needs of its machine. In production that is the operating system,
 // and in seeds package memfs. A worker's positions use a part of it.
 package vfs
 

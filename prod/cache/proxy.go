@@ -16,8 +16,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"nova/internal/provider"
 	"nova/internal/reload"
+	"nova/prod/store/provider"
 )
 
 // Config says which store a Proxy serves, and how. URL, Buckets, Credentials and Bytes are

@@ -17,8 +17,8 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"nova/core"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // rig is a store, a cache before it, and clients of both.
@@ -26,8 +26,8 @@ type rig struct {
 	t              *testing.T
 	proxy          *Proxy
 	front          *httptest.Server
-	direct         *s3store.Store
-	cached         *s3store.Store
+	direct         *store.Store
+	cached         *store.Store
 	gets           atomic.Int64 // of objects, that reached the store
 	mu             sync.Mutex
 	first          func(w http.ResponseWriter, r *http.Request) bool // answers in the store's place
@@ -70,14 +70,14 @@ func newRig(t *testing.T, change func(*Config)) *rig {
 	return g
 }
 
-func storeAt(t *testing.T, url, id, secret string) *s3store.Store {
+func storeAt(t *testing.T, url, id, secret string) *store.Store {
 	t.Helper()
-	e, err := s3store.Connect(s3store.Config{URL: url, AccessKey: id, SecretKey: secret})
+	e, err := store.Connect(store.Config{URL: url, AccessKey: id, SecretKey: secret})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(e.Close)
-	s, err := e.Store("std", s3store.Bucket{Name: "bucket"})
+	s, err := e.Store("std", store.Bucket{Name: "bucket"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,9 +90,9 @@ func (g *rig) answer(first func(w http.ResponseWriter, r *http.Request) bool) {
 	g.first = first
 }
 
-func (g *rig) put(s *s3store.Store, key, val string) {
+func (g *rig) put(s *store.Store, key, val string) {
 	g.t.Helper()
-	body := &exec.Body{N: int64(len(val)), Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(val)) }}
+	body := &driver.Body{N: int64(len(val)), Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(val)) }}
 	until := core.Ms(time.Now().UnixMilli()) + 20_000
 	if r, err := s.Do(g.t.Context(), core.Create(core.Obj{Store: "std", Key: key}, nil, until), body); r.Outcome != core.OK {
 		g.t.Fatal(r.Outcome, err)
@@ -100,7 +100,7 @@ func (g *rig) put(s *s3store.Store, key, val string) {
 }
 
 // read is all of an object, or what came instead.
-func (g *rig) read(s *s3store.Store, key string, off, n int64) string {
+func (g *rig) read(s *store.Store, key string, off, n int64) string {
 	g.t.Helper()
 	b, r, err := s.Open(g.t.Context(), key, off, n)
 	if r.Outcome != core.OK {
@@ -114,7 +114,7 @@ func (g *rig) read(s *s3store.Store, key string, off, n int64) string {
 	return string(got)
 }
 
-func (g *rig) reads(want string, s *s3store.Store, key string, off, n, gets int64) {
+func (g *rig) reads(want string, s *store.Store, key string, off, n, gets int64) {
 	g.t.Helper()
 	before := g.gets.Load()
 	if got := g.read(s, key, off, n); got != want {
@@ -225,11 +225,11 @@ func TestOnlySignedRequests(t *testing.T) {
 		func(r *http.Request) { r.URL.RawQuery += "&acl" },
 		func(r *http.Request) { r.Method = http.MethodDelete },
 	} {
-		e, err := s3store.Connect(s3store.Config{URL: g.front.URL, AccessKey: "client", SecretKey: "secret", Transport: changing{change, &tampered}})
+		e, err := store.Connect(store.Config{URL: g.front.URL, AccessKey: "client", SecretKey: "secret", Transport: changing{change, &tampered}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, _ := e.Store("std", s3store.Bucket{Name: "bucket"})
+		s, _ := e.Store("std", store.Bucket{Name: "bucket"})
 		if got := g.read(s, "k", 1, 2); got != "refused" {
 			t.Errorf("%s", got)
 		}

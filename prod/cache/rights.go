@@ -9,7 +9,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // client is a key pair that a Proxy knows, and what its holder may do. Nobody may
@@ -73,7 +73,7 @@ func (p *Proxy) allowKey(key string, deleting bool) *problem {
 	if strings.HasSuffix(p.prefix, "/") { // It may have folders before the cluster's id.
 		rest = key[len(p.prefix):]
 	}
-	if deleting && strings.HasPrefix(rest, s3store.Reserved) {
+	if deleting && strings.HasPrefix(rest, store.Reserved) {
 		return denyRequest("AccessDenied", fmt.Sprintf("key %q says whose the bucket is: no auditor deletes it", key))
 	}
 	return nil

@@ -18,8 +18,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 
 	"nova/core"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // signatures remembers how the requests that pass were signed.
@@ -89,12 +89,12 @@ func TestNoErrorTellsHowARequestWasSigned(t *testing.T) {
 			}
 			failed := 0
 			for _, url := range []string{back.URL, front.URL} {
-				e, err := s3store.Connect(s3store.Config{URL: url, Credentials: pair, Transport: signed})
+				e, err := store.Connect(store.Config{URL: url, Credentials: pair, Transport: signed})
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer e.Close()
-				s, _ := e.Store("std", s3store.Bucket{Name: "bucket"})
+				s, _ := e.Store("std", store.Bucket{Name: "bucket"})
 				until := core.Ms(time.Now().UnixMilli()) + 20_000
 				for _, op := range []core.Op{
 					core.Stat(obj), core.ReadRange(obj, 0, 8), core.ReadTail(obj, 8), core.Create(obj, nil, until), core.CreateUpload(obj, until),
@@ -105,7 +105,7 @@ func TestNoErrorTellsHowARequestWasSigned(t *testing.T) {
 					if name == "a server that is slow" {
 						ctx, cancel = shortly(t)
 					}
-					_, err := s.Do(ctx, op, &exec.Body{N: 3, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("abc")) }})
+					_, err := s.Do(ctx, op, &driver.Body{N: 3, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("abc")) }})
 					if err != nil {
 						failed++
 						fmt.Fprintln(&told, err)

@@ -12,7 +12,7 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/steptest"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // Keys are deleted through up to three caches. Each goes through its owner unless that fails, only a failure of
@@ -67,7 +67,7 @@ func TestSeedsOfATier(t *testing.T) {
 
 // deleter is a cache or the store. It answers no key from the first that fails.
 type deleter struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	c         *steptest.Case
 	name      string
 	deletedBy map[string][]string

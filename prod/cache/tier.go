@@ -11,14 +11,14 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // Instance is one cache of a tier: the store, reached through it.
 type Instance struct {
 	Address string // as it was given: it decides who owns a key
-	Store   exec.ObjectStore
+	Store   driver.ObjectStore
 }
 
 // throughWithin bounds a delete through a cache; it gets no more than half of the
@@ -28,7 +28,7 @@ const throughWithin = 5 * time.Second
 // Tier is a store whose deletes go through the caches before it. Everything else
 // goes to the store itself. Its methods may be called from many goroutines.
 type Tier struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	name      core.Store
 	addresses []string
 	through   []Instance
@@ -37,7 +37,7 @@ type Tier struct {
 
 // NewTier puts caches before the store that the core knows as name. Without any
 // it is the store.
-func NewTier(direct exec.ObjectStore, name core.Store, through []Instance, log *slog.Logger) *Tier {
+func NewTier(direct driver.ObjectStore, name core.Store, through []Instance, log *slog.Logger) *Tier {
 	t := &Tier{ObjectStore: direct, name: name, through: through, log: log}
 	for i := range through {
 		t.addresses = append(t.addresses, through[i].Address)
@@ -46,7 +46,7 @@ func NewTier(direct exec.ObjectStore, name core.Store, through []Instance, log *
 }
 
 // BehindCaches is the store behind the caches.
-func (t *Tier) BehindCaches() exec.ObjectStore { return t.ObjectStore }
+func (t *Tier) BehindCaches() driver.ObjectStore { return t.ObjectStore }
 
 // Delete removes objects, each through the cache that owns its key. What a cache
 // did not answer for is deleted directly: the answer is then the store's. What
@@ -118,7 +118,7 @@ func (t *Tier) deleteOfOwner(ctx context.Context, through *Instance, keys []stri
 // inside an answer, or the store's wish for fewer requests, which asking it twice
 // would not grant.
 func ofTheStore(err error) bool {
-	var f *s3store.Fault
+	var f *store.Fault
 	return errors.As(err, &f) && (f.Status == 200 || f.Code == "SlowDown")
 }
 

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"nova/internal/human"
-	"nova/prod/internal/foreign"
+	"nova/prod/client/foreign"
 	"nova/prod/s2"
 )
 

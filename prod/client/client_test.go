@@ -14,19 +14,19 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/memory"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
-	"nova/prod/front/memory"
 	"nova/prod/s2"
 )
 
 const basin = "nova-default"
 
 // serve serves a service in memory, and returns its address.
-func serve(t *testing.T, s front.Service) string {
+func serve(t *testing.T, s api.Service) string {
 	t.Helper()
-	server := httptest.NewUnstartedServer(front.New(front.Config{Service: s}))
-	front.Speak(server.Config)
+	server := httptest.NewUnstartedServer(api.New(api.Config{Service: s}))
+	api.Speak(server.Config)
 	server.Start()
 	t.Cleanup(server.CloseClientConnections)
 	return server.URL

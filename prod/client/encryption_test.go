@@ -3,8 +3,8 @@ package client_test
 import (
 	"testing"
 
+	"nova/internal/testkit/memory"
 	"nova/prod/client"
-	"nova/prod/front/memory"
 	"nova/prod/s2"
 )
 

@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"nova/internal/testkit/memory"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
-	"nova/prod/front/memory"
 	"nova/prod/s2"
 )
 
@@ -48,7 +48,7 @@ func TestANewClientWaitsOnlyForAStarThatItHasConnectedTo(t *testing.T) {
 func TestBackPressureOutlastsThePatience(t *testing.T) {
 	t.Parallel()
 	var held atomic.Int64
-	api := front.New(front.Config{Service: memory.New(basin)})
+	api := api.New(api.Config{Service: memory.New(basin)})
 	full := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if held.Load() > 0 {
 			api.ServeHTTP(w, r)
@@ -109,7 +109,7 @@ func (s *seldomReachable) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestAFollowerHasItsWholePatienceForEachOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		over := &seldomReachable{api: front.New(front.Config{Service: memory.New(basin)})}
+		over := &seldomReachable{api: api.New(api.Config{Service: memory.New(basin)})}
 		stream := connect(t, "http://a", client.Over(over), client.Patience(40*time.Second)).Stream(basin, "s")
 		if err := stream.Create(t.Context(), s2.StreamConfig{}); err != nil {
 			t.Fatal(err)

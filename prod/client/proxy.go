@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nova/prod/internal/foreign"
-	"nova/prod/internal/via"
+	"nova/internal/via"
+	"nova/prod/client/foreign"
 	"nova/prod/s2"
 )
 

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/memory"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
-	"nova/prod/front/memory"
 	"nova/prod/s2"
 )
 
@@ -41,15 +41,15 @@ func calls(ctx context.Context, c *client.Client) (writes, reads map[string]erro
 	w := s.Writer(ctx, client.Match(0))
 	_ = w.Add(client.Text("a")) // Close reports it.
 	return map[string]error{
-			"Writer": w.Close(), "Create": c.Stream(basin, "new").Create(ctx, s2.StreamConfig{}), "Configure": errorOf(s.Configure(ctx, s2.StreamPatch{})),
-			"Append":        errorOf(s.Append(ctx, client.Batch{Records: []client.Record{client.Text("a")}})),
-			"AppendNothing": errorOf(s.AppendNothing(ctx)), "Trim": s.Trim(ctx, 0), "Delete": s.Delete(ctx),
-			"CreateBasin": c.CreateBasin(ctx, "new-basin", s2.BasinConfig{}), "ConfigureBasin": errorOf(c.ConfigureBasin(ctx, basin, s2.BasinPatch{})),
-			"DeleteBasin": c.DeleteBasin(ctx, basin), "IssueToken": errorOf(c.IssueToken(ctx, s2.TokenInfo{ID: "t"})), "RevokeToken": c.RevokeToken(ctx, "t"),
-		}, map[string]error{
-			"Config": errorOf(s.Config(ctx)), "Tail": errorOf(s.Tail(ctx)), "Read": firstError(s.Read(ctx)), "BasinConfig": errorOf(c.BasinConfig(ctx, basin)),
-			"Streams": firstError(c.Streams(ctx, basin, "")), "Basins": firstError(c.Basins(ctx, "")),
-		}
+		"Writer": w.Close(), "Create": c.Stream(basin, "new").Create(ctx, s2.StreamConfig{}), "Configure": errorOf(s.Configure(ctx, s2.StreamPatch{})),
+		"Append":        errorOf(s.Append(ctx, client.Batch{Records: []client.Record{client.Text("a")}})),
+		"AppendNothing": errorOf(s.AppendNothing(ctx)), "Trim": s.Trim(ctx, 0), "Delete": s.Delete(ctx),
+		"CreateBasin": c.CreateBasin(ctx, "new-basin", s2.BasinConfig{}), "ConfigureBasin": errorOf(c.ConfigureBasin(ctx, basin, s2.BasinPatch{})),
+		"DeleteBasin": c.DeleteBasin(ctx, basin), "IssueToken": errorOf(c.IssueToken(ctx, s2.TokenInfo{ID: "t"})), "RevokeToken": c.RevokeToken(ctx, "t"),
+	}, map[string]error{
+		"Config": errorOf(s.Config(ctx)), "Tail": errorOf(s.Tail(ctx)), "Read": firstError(s.Read(ctx)), "BasinConfig": errorOf(c.BasinConfig(ctx, basin)),
+		"Streams": firstError(c.Streams(ctx, basin, "")), "Basins": firstError(c.Basins(ctx, "")),
+	}
 }
 
 func TestARedirectThatChangesTheMethodIsAnError(t *testing.T) {
@@ -147,7 +147,7 @@ func TestOnlyAStarsResponseIsASuccess(t *testing.T) {
 // The proxy is as nginx by default: it reads a whole request of at most 1 MiB before it passes it on.
 func TestAWriterPassesAHalfDuplexProxy(t *testing.T) {
 	t.Parallel()
-	star := front.New(front.Config{Service: memory.New(basin)})
+	star := api.New(api.Config{Service: memory.New(basin)})
 	var lose atomic.Int32
 	address := listen(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Server", "nginx")
@@ -187,7 +187,7 @@ func TestAWriterPassesAHalfDuplexProxy(t *testing.T) {
 
 func TestAReadThatAProxyEndsEarlyGoesOn(t *testing.T) {
 	t.Parallel()
-	star := front.New(front.Config{Service: memory.New(basin)})
+	star := api.New(api.Config{Service: memory.New(basin)})
 	s := connect(t, listen(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Server", "nginx")
 		if r.URL.Query().Get("seq_num") != "0" {
@@ -208,7 +208,7 @@ func TestAReadThatAProxyEndsEarlyGoesOn(t *testing.T) {
 // withOneToken is a service that has issued the token t.
 type withOneToken struct {
 	*memory.Service
-	front.AccessTokens // Only the two methods below are called.
+	api.AccessTokens // Only the two methods below are called.
 
 	revoked bool
 }
@@ -234,7 +234,7 @@ func TestAnEmptyAnswerIsADeletionOnlyIfItWasDone(t *testing.T) {
 		"/v1/access-tokens/t":   func(c *client.Client) error { return c.RevokeToken(t.Context(), "t") },
 	} {
 		for _, passesOn := range []bool{true, false} {
-			star := front.New(front.Config{Service: &withOneToken{Service: memory.New(basin, "some-basin")}})
+			star := api.New(api.Config{Service: &withOneToken{Service: memory.New(basin, "some-basin")}})
 			for _, name := range []string{"x", "x2"} {
 				if err := connect(t, "server.invalid", inMemory(star.ServeHTTP)).Stream(basin, name).Create(t.Context(), s2.StreamConfig{}); err != nil {
 					t.Fatal(err)

@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"nova/internal/testkit/memory"
 	"nova/internal/testkit/memstores"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
-	"nova/prod/front/memory"
 	"nova/prod/s2"
 )
 
@@ -29,7 +29,7 @@ type rebooting struct {
 
 func withRebooting(t *testing.T, test func(*testing.T, *rebooting)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rebooting{t: t, api: front.New(front.Config{Service: memory.New(basin)})}
+		r := &rebooting{t: t, api: api.New(api.Config{Service: memory.New(basin)})}
 		r.start()
 		defer func() { r.stop() }()
 		if err := r.stream().Create(t.Context(), s2.StreamConfig{}); err != nil {

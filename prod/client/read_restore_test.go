@@ -7,16 +7,16 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/memory"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
-	"nova/prod/front/memory"
 	"nova/prod/s2"
 )
 
 type inGeneration struct {
 	*memory.Service
-	front.Tails // Only Origin is called.
-	generation  uint32
+	api.Tails  // Only Origin is called.
+	generation uint32
 }
 
 func (s inGeneration) Origin() (string, uint32) { return "cluster", s.generation }
@@ -26,7 +26,7 @@ func (r *rebooting) replace(generation uint32, words string, trimTo uint64) {
 	r.stop()
 	service := memory.New(basin)
 	service.TrimAfter = 0
-	unseen := &rebooting{t: r.t, api: front.New(front.Config{Service: inGeneration{Service: service, generation: generation}})}
+	unseen := &rebooting{t: r.t, api: api.New(api.Config{Service: inGeneration{Service: service, generation: generation}})}
 	unseen.start()
 	var batch client.Batch
 	for word := range strings.FieldsSeq(words) {

@@ -15,10 +15,10 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/internal/testkit/memfs"
+	"nova/internal/testkit/memory"
 	"nova/internal/testkit/steptest"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
-	"nova/prod/front/memory"
 	"nova/prod/s2"
 )
 
@@ -102,7 +102,7 @@ func (l listedIn) Origin() (string, uint32) { return "cluster", *l.generation }
 // start returns a client whose second server is down, and a function that begins the failure and appends two records.
 func (f failingLast) start(t *testing.T, warn func(string)) (_ *client.Client, fail func()) {
 	generation, failures := uint32(2), 0
-	api := front.New(front.Config{Service: listedIn{listed{memory.New(basin)}, &generation}})
+	api := api.New(api.Config{Service: listedIn{listed{memory.New(basin)}, &generation}})
 	direct := connect(t, "server.invalid", inMemory(api.ServeHTTP)).Stream(basin, "s")
 	add := func(body string) error {
 		return errorOf(direct.Append(t.Context(), client.Batch{Records: []client.Record{client.Text(body)}}))

@@ -14,11 +14,11 @@ import (
 	"nova/core"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/s3store"
+	"nova/prod/server"
+	"nova/prod/store"
 	"nova/prod/streams"
-	"nova/prod/wiring"
 )
 
 // processes are the two servers that clients dial.
@@ -93,7 +93,7 @@ func (cl *cluster) useStores(objects map[string]string) {
 func (cl *cluster) config() daemon.Config {
 	return daemon.Config{
 		Meta: cl.meta.Meta, Dials: cl.meta.Dials, Log: cl.Logger(), Unprobed: true,
-		S3: s3store.Config{Backend: cl.bucket}, Buckets: [core.Classes][]string{{"std"}, {"std"}},
+		S3: store.Config{Backend: cl.bucket}, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 	}
 }
 
@@ -127,7 +127,7 @@ func (cl *cluster) startServer(name string) {
 	on, err := daemon.Open(ctx, config)
 	cl.must(err)
 	cl.lives++
-	id, parts, peers := fmt.Sprint(name, cl.lives), wiring.New(on.Log), front.StarTransport(nil).(*http.Transport)
+	id, parts, peers := fmt.Sprint(name, cl.lives), server.New(on.Log), api.StarTransport(nil).(*http.Transport)
 	peers.DialContext = cl.dial
 	cl.kills[name] = func() {
 		cancel()
@@ -135,8 +135,8 @@ func (cl *cluster) startServer(name string) {
 		on.Close()
 		peers.CloseIdleConnections()
 	}
-	_, err = parts.Start(ctx, on, wiring.Roles{
-		Stars: []daemon.StarConfig{{ID: id}}, Auditors: []daemon.AuditorConfig{{ID: id}}, API: front.Config{Stars: peers},
+	_, err = parts.Start(ctx, on, server.Roles{
+		Stars: []daemon.StarConfig{{ID: id}}, Auditors: []daemon.AuditorConfig{{ID: id}}, API: api.Config{Stars: peers},
 		Declare: func(context.Context, *streams.Service) error { return nil },
 		Listen: func(api *http.ServeMux) (string, error) {
 			listener := memstores.NewListener(nil)

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
+	"nova/internal/testkit/memory"
 	"nova/internal/testkit/steptest"
+	"nova/prod/access"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
-	"nova/prod/front/memory"
-	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
 
@@ -105,7 +105,7 @@ func (s *proxySeed) restoreCopy() {
 // memoryStore is the streams of one generation of a cluster. Its own methods are about the stream s.
 type memoryStore struct {
 	*memory.Service
-	front.AccessTokens // Only TokenRights is called.
+	api.AccessTokens // Only TokenRights is called.
 
 	c          *steptest.Case
 	generation uint32
@@ -121,7 +121,7 @@ func newMemoryStore(c *steptest.Case, generation uint32) memoryStore {
 // Its id is "appender". Its secret is fixed, so that two runs of a seed are equal.
 const appenderToken = "nova.YXBwZW5kZXI.secret"
 
-func (memoryStore) TokenRights(context.Context, string) (front.Rights, error) {
+func (memoryStore) TokenRights(context.Context, string) (api.Rights, error) {
 	all := &s2.ResourceSet{Prefix: new("")}
 	return access.RightsOf(s2.TokenInfo{Scope: s2.Scope{Basins: all, Streams: all, Ops: []s2.Op{s2.OpAppend, s2.OpCreateStream}}}), nil
 }
@@ -133,8 +133,8 @@ func (m memoryStore) ListTails(context.Context, string, s2.List, s2.Tails) ([]s2
 	return []s2.StreamTail{{StreamInfo: s2.StreamInfo{Name: "s"}, ID: m.open().ID(), MinTail: &tail.SeqNum, LastTimestamp: tail.Timestamp}}, false, nil
 }
 
-func (m memoryStore) open() front.Stream {
-	stream, err := m.Open(context.Background(), front.Address{Basin: basin, Stream: "s"}, front.ToRead)
+func (m memoryStore) open() api.Stream {
+	stream, err := m.Open(context.Background(), api.Address{Basin: basin, Stream: "s"}, api.ToRead)
 	if err != nil {
 		m.c.Fatal(err)
 	}

@@ -19,8 +19,8 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
@@ -146,7 +146,7 @@ func newProxySeed(c *steptest.Case) *proxySeed {
 func (s *proxySeed) startServer(name string) {
 	ctx, kill := context.WithCancel(s.Context())
 	listener := memstores.NewListener(nil)
-	go memstores.Serve(ctx, listener, front.New(front.Config{Service: s.store, Log: s.Logger()}))
+	go memstores.Serve(ctx, listener, api.New(api.Config{Service: s.store, Log: s.Logger()}))
 	s.listeners.Store(name+":80", listener)
 	s.kills[name] = func() { kill(); synctest.Wait() }
 	s.Trace("start " + name)

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"nova/internal/testkit/steptest"
+	"nova/internal/via"
 	"nova/internal/wait"
 	"nova/prod/client"
-	"nova/prod/internal/via"
 	"nova/prod/s2"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"nova/internal/testkit/tier"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
@@ -29,7 +29,7 @@ func runBusyPipes(t *testing.T, h habits, pipes ...busyPipe) (errs []error, p *p
 		store := newMemoryStore(nil, 1)
 		store.Latency = 700 * time.Millisecond
 		r.stop()
-		r.api = front.New(front.Config{Service: store})
+		r.api = api.New(api.Config{Service: store})
 		r.start()
 		direct := connect(t, "server.invalid", client.Over(&http.Transport{DialContext: r.dial}))
 		if _, err := direct.ConfigureBasin(t.Context(), basin, s2.BasinPatch{CreateStreamOnAppend: s2.To(true)}); err != nil {

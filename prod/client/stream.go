@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"slices"
 
-	"nova/prod/internal/foreign"
+	"nova/prod/client/foreign"
 	"nova/prod/s2"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"nova/internal/human"
+	"nova/internal/positions"
 	"nova/internal/sizes"
 	"nova/internal/wait"
-	"nova/prod/client/internal/positions"
 	"nova/prod/s2"
 )
 

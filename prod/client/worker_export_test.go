@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 
+	"nova/internal/positions"
 	"nova/internal/vfs"
-	"nova/prod/client/internal/positions"
 )
 
 // WorkOn is Work with its positions on another file system.

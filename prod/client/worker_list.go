@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"nova/internal/positions"
 	"nova/internal/sizes"
-	"nova/prod/client/internal/positions"
 	"nova/prod/s2"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"nova/internal/positions"
 	"nova/internal/sizes"
-	"nova/prod/client/internal/positions"
 	"nova/prod/s2"
 )
 

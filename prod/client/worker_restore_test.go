@@ -15,10 +15,10 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/internal/testkit/memfs"
+	"nova/internal/testkit/memory"
 	"nova/internal/testkit/steptest"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
-	"nova/prod/front/memory"
 	"nova/prod/s2"
 )
 
@@ -28,7 +28,7 @@ type listed struct{ *memory.Service }
 func (listed) Origin() (string, uint32) { return "cluster", 2 }
 
 func (l listed) ListTails(ctx context.Context, _ string, _ s2.List, _ s2.Tails) ([]s2.StreamTail, bool, error) {
-	stream, err := l.Open(ctx, front.Address{Basin: basin, Stream: "s"}, front.ToRead)
+	stream, err := l.Open(ctx, api.Address{Basin: basin, Stream: "s"}, api.ToRead)
 	if err != nil {
 		return nil, false, err
 	}
@@ -38,7 +38,7 @@ func (l listed) ListTails(ctx context.Context, _ string, _ s2.List, _ s2.Tails) 
 
 // withTimestamps returns a cluster whose stream has records of a size with some timestamps. Reads from a number are refused.
 func withTimestamps(t *testing.T, size int, timestamps []uint64, refusals map[string]error) *client.Client {
-	api := front.New(front.Config{Service: listed{memory.New(basin)}})
+	api := api.New(api.Config{Service: listed{memory.New(basin)}})
 	c := connect(t, "server.invalid", inMemory(func(w http.ResponseWriter, r *http.Request) {
 		if refusal := refusals[r.URL.Query().Get("seq_num")]; refusal != nil {
 			status, body := s2.EncodeError(refusal)

@@ -7,14 +7,14 @@ import (
 	"sync"
 	"testing"
 
-	"nova/prod/front"
-	"nova/prod/front/memory"
+	"nova/internal/testkit/memory"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
 // A batch of a broken session comes in just after the client has read its place.
 func TestALateBatchIsNotTakenForATrim(t *testing.T) {
-	star := front.New(front.Config{Service: memory.New(DefaultBasin)})
+	star := api.New(api.Config{Service: memory.New(DefaultBasin)})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/tail") {
 			late := httptest.NewRequest(http.MethodPost, "/v1/streams/x/records", strings.NewReader(`{"records":[{"body":"late"}]}`))

@@ -9,13 +9,13 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/prod/daemon/internal/auditlog"
-	"nova/prod/daemon/internal/ingest"
-	"nova/prod/daemon/internal/records"
+	"nova/prod/admin/verify"
+	"nova/prod/auditlog"
 	"nova/prod/daemon/internal/scan"
-	"nova/prod/daemon/internal/verify"
-	"nova/prod/exec"
+	"nova/prod/driver"
 	"nova/prod/s2"
+	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 )
 
 type (
@@ -130,7 +130,7 @@ func (c *Cluster) Verify(ctx context.Context, o VerifyOptions) (Verdict, error) 
 }
 
 func (c *Cluster) verifier() *verify.Cluster {
-	direct := make(map[core.Store]exec.ObjectStore, len(c.objects))
+	direct := make(map[core.Store]driver.ObjectStore, len(c.objects))
 	for name, store := range c.objects {
 		direct[name] = directStore(store)
 	}

@@ -16,9 +16,9 @@ import (
 	"nova/core/keys"
 	"nova/core/transcript"
 	"nova/internal/shipped"
-	"nova/prod/daemon/internal/auditlog"
-	"nova/prod/exec"
-	"nova/prod/internal/pressure"
+	"nova/prod/auditlog"
+	"nova/prod/driver"
+	"nova/prod/pressure"
 )
 
 // AuditorConfig says what auditor to run.
@@ -29,7 +29,7 @@ type AuditorConfig struct {
 	// for; 0 is no file. "" is the system's directory for temporary files.
 	StagingBytes int64
 	StagingDir   string
-	StagingFile  exec.StagingFile // unless nil, it is used in place of the temporary file
+	StagingFile  driver.StagingFile // unless nil, it is used in place of the temporary file
 	// PlannedStaging is the size of file for which rounds of rewrites are planned, if that is more than StagingBytes.
 	PlannedStaging int64
 	// Bytes a second that transit the process, and requests a second to each
@@ -83,9 +83,9 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	if a.diary, err = auditlog.New(c.checkedMeta(), &c.Dials, c.now, cfg.ID, log); err != nil {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
-	staging, pauses, cache := newStaging(&cfg, log), newPauseCopies(), exec.NewCache(cfg.Cache)
+	staging, pauses, cache := newStaging(&cfg, log), newPauseCopies(), driver.NewCache(cfg.Cache)
 	staging.YieldTo(func() error { return c.pressure.MetastoreDisk().Admit() })
-	a.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *exec.Options) {
+	a.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *driver.Options) {
 		count := o.OnNote
 		o.OnNote = func(n core.Note) { count(n); a.diary.Note(n); c.auditing.note(a.diary.Process, n, a.diary.While) }
 		measure, jobs := o.OnAnswer, &jobTimes{measures: &cfg.Tally.measures}
@@ -103,13 +103,13 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		yielding.IsBehind = a.diary.IsBehind
 		o.Meta, o.Pause, o.Joins = yielding, yielding.Pause, duty.IsPerStream
 		o.Rewrites = func(p core.Path) bool { return keys.Queue(p.Branch(0)) == keys.Denorm }
-		o.Requests = make(map[core.Store]*exec.Budget, len(o.Stores))
+		o.Requests = make(map[core.Store]*driver.Budget, len(o.Stores))
 		for name := range o.Stores {
-			o.Requests[name] = exec.NewBudget(cfg.RequestsPerSecond, 64)
+			o.Requests[name] = driver.NewBudget(cfg.RequestsPerSecond, 64)
 		}
 		o.DeletesPerSecond = min(cmp.Or(cfg.DeletesPerSecond, cfg.RequestsPerSecond), cmp.Or(cfg.RequestsPerSecond, cfg.DeletesPerSecond))
 		if cfg.BytesPerSecond > 0 {
-			o.Bytes = exec.NewBudget(cfg.BytesPerSecond, int(min(cfg.BytesPerSecond, 8<<20)))
+			o.Bytes = driver.NewBudget(cfg.BytesPerSecond, int(min(cfg.BytesPerSecond, 8<<20)))
 			o.BeginsOutput = duty.BeginsOutput
 		}
 		o.Stores, o.Meta = c.guardedByClock(o.Meta)
@@ -166,7 +166,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 }
 
 // planWithin narrows the rewrites of a chain to what a byte budget allows in a quarter of the orphan grace, so
-// that they seldom exceed the budget to finish: see exec.Options.BeginsOutput.
+// that they seldom exceed the budget to finish: see driver.Options.BeginsOutput.
 func planWithin(d *core.Dials, bytesPerSecond float64) {
 	if bytesPerSecond <= 0 {
 		return
@@ -177,7 +177,7 @@ func planWithin(d *core.Dials, bytesPerSecond float64) {
 }
 
 // newStaging returns nil if the auditor has no staging file. It works without one, at a higher cost.
-func newStaging(cfg *AuditorConfig, log *slog.Logger) *exec.Staging {
+func newStaging(cfg *AuditorConfig, log *slog.Logger) *driver.Staging {
 	if cfg.StagingBytes <= 0 {
 		return nil
 	}
@@ -188,9 +188,9 @@ func newStaging(cfg *AuditorConfig, log *slog.Logger) *exec.Staging {
 		})
 	}
 	if cfg.StagingFile != nil {
-		return exec.NewStagingIn(cfg.StagingFile, cfg.StagingBytes, warn)
+		return driver.NewStagingIn(cfg.StagingFile, cfg.StagingBytes, warn)
 	}
-	staging, err := exec.NewStaging(cfg.StagingDir, cfg.StagingBytes, warn)
+	staging, err := driver.NewStaging(cfg.StagingDir, cfg.StagingBytes, warn)
 	if err != nil {
 		warn(err)
 	}

@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // Go's HTTP client returns the cause of a cancellation.
 func TestRequestsThatAStopEndsAreNoFailuresOfTheStore(t *testing.T) {
-	var incidents exec.Incidents
+	var incidents driver.Incidents
 	op := core.Delete(core.Obj{Store: "std", Key: "data/x"})
 	for range 100 {
 		incidents.Hear(slog.New(slog.DiscardHandler), &op, core.Reply{Outcome: core.Unknown}, errStopped)

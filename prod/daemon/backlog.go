@@ -13,10 +13,10 @@ import (
 	"nova/core"
 	"nova/core/duty"
 	"nova/core/keys"
-	"nova/prod/daemon/internal/auditlog"
-	"nova/prod/exec"
-	"nova/prod/internal/streak"
-	"nova/prod/internal/usage"
+	"nova/internal/streak"
+	"nova/prod/auditlog"
+	"nova/prod/driver"
+	"nova/prod/usage"
 )
 
 // Backlog is the markers of one queue that are past due.
@@ -114,8 +114,8 @@ type auditing struct {
 	oldest    map[string]*[keys.Queues]auditlog.Overdue // of each process
 	diaries   map[string]*auditlog.Diary
 
-	backupOvertaken atomic.Bool                // by compaction, at the last attempt
-	fetchCache      atomic.Pointer[exec.Cache] // of the newest auditor, while it runs
+	backupOvertaken atomic.Bool                  // by compaction, at the last attempt
+	fetchCache      atomic.Pointer[driver.Cache] // of the newest auditor, while it runs
 }
 
 // note hears what an auditor notes of a queue.

@@ -13,9 +13,9 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon/internal/auditlog"
-	"nova/prod/daemon/internal/gate"
-	"nova/prod/exec"
+	"nova/prod/auditlog"
+	"nova/prod/driver"
+	"nova/prod/gate"
 )
 
 // DefaultBackupEvery stands for a Dials.BackupEvery of 0: production has no way to turn backups off.
@@ -23,14 +23,14 @@ const DefaultBackupEvery = core.DefaultBackupEvery
 
 // newBackupHost makes a host for the machines of backup and restore, which do not pass the gate.
 func (c *Cluster) newBackupHost(log *slog.Logger) (*host, error) {
-	return c.newHost("backup", nil, log, func(o *exec.Options) {
+	return c.newHost("backup", nil, log, func(o *driver.Options) {
 		o.Interceptor, o.ScanAt = nil, c.checkedMeta().Rows
 		o.Stores, _ = c.guardedByClock(o.Meta)
 	})
 }
 
 // runUnrecorded runs a machine that no journal records.
-func (c *Cluster) runUnrecorded(ctx context.Context, h *host, step exec.StepFunc) error {
+func (c *Cluster) runUnrecorded(ctx context.Context, h *host, step driver.StepFunc) error {
 	ctx, cancel := c.forMachine(ctx)
 	defer cancel()
 	return h.driver.Run(ctx, step)
@@ -164,18 +164,18 @@ func (c *Cluster) keepBackups(ctx context.Context, auditor *host, diary *auditlo
 		return
 	}
 	defer own.endAsCrash()
-	gated, err := c.newHost("sweep", auditor.tally, log, func(o *exec.Options) { o.Stores, o.Meta = c.guardedByClock(o.Meta) })
+	gated, err := c.newHost("sweep", auditor.tally, log, func(o *driver.Options) { o.Stores, o.Meta = c.guardedByClock(o.Meta) })
 	if err != nil {
 		tasks.end("this auditor takes no backups", err)
 		return
 	}
 	defer gated.endAsCrash()
-	keep := func(h *host, machine func(*core.Env, *slog.Logger) exec.StepFunc) {
+	keep := func(h *host, machine func(*core.Env, *slog.Logger) driver.StepFunc) {
 		err := gate.ErrReconnected
 		for errors.Is(err, gate.ErrReconnected) {
 			err = c.runUnrecorded(ctx, h, machine(&auditor.env, log))
 		}
-		if errors.Is(err, exec.ErrBrokenMachine) {
+		if errors.Is(err, driver.ErrBrokenMachine) {
 			tasks.end("a machine of the backups has failed: this is a bug", err)
 		}
 	}

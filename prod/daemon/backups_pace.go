@@ -7,7 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // busyBackups is for how many intervals after a marker backups keep their usual pace. A delete
@@ -45,8 +45,8 @@ func (p *backupPace) isIdle() bool {
 }
 
 // apply gives each step of a keeper the interval that holds at that moment.
-func (p *backupPace) apply(keeper func(*core.Env, *slog.Logger) exec.StepFunc) func(*core.Env, *slog.Logger) exec.StepFunc {
-	return func(usual *core.Env, log *slog.Logger) exec.StepFunc {
+func (p *backupPace) apply(keeper func(*core.Env, *slog.Logger) driver.StepFunc) func(*core.Env, *slog.Logger) driver.StepFunc {
+	return func(usual *core.Env, log *slog.Logger) driver.StepFunc {
 		paced := *usual
 		step := keeper(&paced, log)
 		return func(t core.Turn) bool {

@@ -10,14 +10,14 @@ import (
 	"nova/core/backup"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 func TestBackupsAreSpacedOutUntilAMarkerIsWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		wakes, every := 0, core.Ms(0)
 		pace := &backupPace{idleEvery: time.Minute, busyFor: 10 * time.Second, wake: func() { wakes++ }}
-		step := pace.apply(func(e *core.Env, _ *slog.Logger) exec.StepFunc {
+		step := pace.apply(func(e *core.Env, _ *slog.Logger) driver.StepFunc {
 			return func(core.Turn) bool { every = e.Dials.BackupEvery; return false }
 		})(&core.Env{Dials: core.Dials{BackupEvery: 1000}}, nil)
 		expect := func(when string, wantEvery core.Ms, wantWakes int) {

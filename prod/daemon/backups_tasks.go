@@ -9,8 +9,8 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/restore"
-	"nova/prod/daemon/internal/auditlog"
-	"nova/prod/exec"
+	"nova/prod/auditlog"
+	"nova/prod/driver"
 )
 
 // backupTasks runs the machines of the backups in one auditor. Their failures go to the log, and by
@@ -33,7 +33,7 @@ var (
 	sweeping       = backupTask{"what a restore has left behind is not deleted", "the sweep after a restore no longer fails"}
 )
 
-func (b *backupTasks) newKeeper(e *core.Env, _ *slog.Logger) exec.StepFunc {
+func (b *backupTasks) newKeeper(e *core.Env, _ *slog.Logger) driver.StepFunc {
 	k := &b.keeper
 	*k = backup.Keeper{ClusterID: b.c.identity.ID, Why: k.Why, Missed: k.Missed, Unpruned: k.Unpruned}
 	return func(t core.Turn) bool {
@@ -47,7 +47,7 @@ func (b *backupTasks) newKeeper(e *core.Env, _ *slog.Logger) exec.StepFunc {
 	}
 }
 
-func (b *backupTasks) newSweep(e *core.Env, _ *slog.Logger) exec.StepFunc {
+func (b *backupTasks) newSweep(e *core.Env, _ *slog.Logger) driver.StepFunc {
 	b.sweep = restore.Sweep{Failed: b.sweep.Failed}
 	return func(t core.Turn) bool {
 		done, why := b.sweep.Step(t, e), ""

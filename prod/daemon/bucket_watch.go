@@ -8,7 +8,7 @@ import (
 	"nova/core"
 	"nova/internal/retry"
 	"nova/internal/wait"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 const (
@@ -23,11 +23,11 @@ const (
 // watchBucket labels the cluster's folder in a bucket, and reports what the next start would refuse or warn of,
 // until ctx ends.
 func (c *Cluster) watchBucket(ctx context.Context, name core.Store) {
-	s, ok := directStore(c.objects[name]).(*s3store.Store)
+	s, ok := directStore(c.objects[name]).(*store.Store)
 	if !ok {
 		return
 	}
-	defer c.reportBucket(s.Bucket(), s3store.Verdict{}, nil)
+	defer c.reportBucket(s.Bucket(), store.Verdict{}, nil)
 	var unfit error
 	for labelled, untilRecheck := false, recheckEvery; !c.isRetired(name); {
 		c.reportBucket(s.Bucket(), s.Verdict(), unfit)
@@ -42,13 +42,13 @@ func (c *Cluster) watchBucket(ctx context.Context, name core.Store) {
 		switch err := c.recheck(ctx, s); { // Without an answer the last result stays, and the next round tries again.
 		case err == nil:
 			unfit, untilRecheck = nil, recheckEvery
-		case errors.Is(err, s3store.ErrAbility):
+		case errors.Is(err, store.ErrAbility):
 			unfit = err
 		}
 	}
 }
 
-func (c *Cluster) labelFolder(ctx context.Context, s *s3store.Store) bool {
+func (c *Cluster) labelFolder(ctx context.Context, s *store.Store) bool {
 	err := retry.Policy{Tries: 4, Backoff: time.Second, Within: admitWithin}.Do(ctx, func(ctx context.Context) (bool, error) {
 		err := s.LabelFolder(ctx)
 		return err == nil, err
@@ -60,20 +60,20 @@ func (c *Cluster) labelFolder(ctx context.Context, s *s3store.Store) bool {
 }
 
 // readSettings leaves the store's verdict as it is if the store does not answer.
-func readSettings(ctx context.Context, s *s3store.Store) {
+func readSettings(ctx context.Context, s *store.Store) {
 	ctx, cancel := context.WithTimeout(ctx, admitWithin)
 	defer cancel()
 	_, _ = s.Dangers(ctx)
 }
 
 // recheck returns a refusal only if a second check confirms it.
-func (c *Cluster) recheck(ctx context.Context, s *s3store.Store) error {
+func (c *Cluster) recheck(ctx context.Context, s *store.Store) error {
 	once := func() error {
 		ctx, cancel := context.WithTimeout(ctx, max(admitWithin, admitRequests*c.s3.Latency()))
 		defer cancel()
 		return s.Recheck(ctx)
 	}
-	if err := once(); !errors.Is(err, s3store.ErrAbility) {
+	if err := once(); !errors.Is(err, store.ErrAbility) {
 		return err
 	}
 	if err := wait.Sleep(ctx, confirmAfter); err != nil {
@@ -83,7 +83,7 @@ func (c *Cluster) recheck(ctx context.Context, s *s3store.Store) error {
 }
 
 // reportBucket puts a bucket's dangers into the log, the status and a metric.
-func (c *Cluster) reportBucket(bucket string, v s3store.Verdict, unfit error) {
+func (c *Cluster) reportBucket(bucket string, v store.Verdict, unfit error) {
 	if unfit != nil {
 		v.Dangers = append(v.Dangers, "no process would start on it: "+unfit.Error())
 	}
@@ -97,7 +97,7 @@ func (c *Cluster) reportBucket(bucket string, v s3store.Verdict, unfit error) {
 func (c *Cluster) versionedStores() map[core.Store]bool {
 	all := map[core.Store]bool{}
 	for name, objects := range c.objects {
-		if s, ok := directStore(objects).(*s3store.Store); ok {
+		if s, ok := directStore(objects).(*store.Store); ok {
 			if versioned, known := s.Versioned(); known {
 				all[name] = versioned
 			}

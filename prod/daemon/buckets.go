@@ -9,14 +9,14 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // connectPlainly returns an endpoint of no cluster, which logs the progress of its listings.
-func (c *Config) connectPlainly() (*s3store.Endpoint, error) {
+func (c *Config) connectPlainly() (*store.Endpoint, error) {
 	config := c.S3
 	config.Log = cmp.Or(config.Log, c.Log)
-	return s3store.Connect(config)
+	return store.Connect(config)
 }
 
 // findCluster returns the cluster with a name or id, or else the only one, in the standard buckets
@@ -28,19 +28,19 @@ func findCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 	}
 	defer endpoint.Close()
 	var all []format.Cluster
-	var stores []*s3store.Store
+	var stores []*store.Store
 	var failed error
 	for _, name := range c.Buckets[core.Standard] {
-		store, err := endpoint.Store(core.Store(name), s3store.Bucket{Name: name})
+		s, err := endpoint.Store(core.Store(name), store.Bucket{Name: name})
 		if err != nil {
 			return format.Cluster{}, err
 		}
-		found, err := store.Clusters(ctx)
-		stores, failed = append(stores, store), errors.Join(failed, err)
+		found, err := s.Clusters(ctx)
+		stores, failed = append(stores, s), errors.Join(failed, err)
 		for _, f := range found {
 			if i := slices.IndexFunc(all, func(x format.Cluster) bool { return x.ID == f.ID }); i < 0 {
 				all = append(all, f)
-			} else if all[i] == s3store.Unidentified(f.ID) {
+			} else if all[i] == store.Unidentified(f.ID) {
 				all[i] = f
 			}
 		}
@@ -108,7 +108,7 @@ func (c *Cluster) newestManifest(ctx context.Context) (format.Manifest, error) {
 }
 
 // hasBucket reports whether a bucket says that it is the cluster's.
-func (c *Cluster) hasBucket(ctx context.Context, b s3store.Bucket) bool {
+func (c *Cluster) hasBucket(ctx context.Context, b store.Bucket) bool {
 	store, err := c.s3.Store(core.Store(b.Name), b)
 	return err == nil && store.BelongsTo(ctx, c.identity.Cluster) == nil
 }

@@ -8,8 +8,8 @@ import (
 
 	"nova/core"
 	"nova/prod/cache"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // connectCaches prepares a client for every cache of the tier. The caches are S3
@@ -25,7 +25,7 @@ func (c *Cluster) connectCaches(from *Config) error {
 		if from.CacheCredentials != nil {
 			cfg.Credentials = from.CacheCredentials
 		}
-		end, err := s3store.Connect(cfg)
+		end, err := store.Connect(cfg)
 		if err != nil {
 			return fmt.Errorf("object cache %s: %w", address, err)
 		}
@@ -35,7 +35,7 @@ func (c *Cluster) connectCaches(from *Config) error {
 }
 
 // behindCaches is a store whose deletes go through the caches, if there are any.
-func (c *Cluster) behindCaches(from *Config, direct exec.ObjectStore, name core.Store, b s3store.Bucket) (exec.ObjectStore, error) {
+func (c *Cluster) behindCaches(from *Config, direct driver.ObjectStore, name core.Store, b store.Bucket) (driver.ObjectStore, error) {
 	if len(c.caches) == 0 {
 		return direct, nil
 	}
@@ -54,8 +54,8 @@ func (c *Cluster) behindCaches(from *Config, direct exec.ObjectStore, name core.
 }
 
 // uncachedStores is the stores without the caches before them. A late store stays down until it is admitted.
-func (c *Cluster) uncachedStores() map[core.Store]exec.ObjectStore {
-	all := make(map[core.Store]exec.ObjectStore, len(c.objects))
+func (c *Cluster) uncachedStores() map[core.Store]driver.ObjectStore {
+	all := make(map[core.Store]driver.ObjectStore, len(c.objects))
 	for name, store := range c.objects {
 		all[name] = directStore(store)
 		if late, isLate := store.(*lateStore); isLate {
@@ -66,9 +66,9 @@ func (c *Cluster) uncachedStores() map[core.Store]exec.ObjectStore {
 }
 
 // directStore is the store itself, without the caches before it.
-func directStore(s exec.ObjectStore) exec.ObjectStore {
+func directStore(s driver.ObjectStore) driver.ObjectStore {
 	for {
-		before, ok := s.(interface{ BehindCaches() exec.ObjectStore })
+		before, ok := s.(interface{ BehindCaches() driver.ObjectStore })
 		if !ok {
 			return s
 		}

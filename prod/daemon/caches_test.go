@@ -13,13 +13,13 @@ import (
 
 	"nova/core"
 	"nova/prod/cache"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // counted is a store that counts its deletes.
 type counted struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	deletes int
 	keys    []string
 }
@@ -64,13 +64,13 @@ func testDeletesGoThroughTheCaches(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	reader := s3store.Config{URL: url, Dial: stores.DialContext, Region: config.S3.Region, Credentials: own, Cluster: c.identity.Cluster}
-	end, err := s3store.Connect(reader)
+	reader := store.Config{URL: url, Dial: stores.DialContext, Region: config.S3.Region, Credentials: own, Cluster: c.identity.Cluster}
+	end, err := store.Connect(reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer end.Close()
-	through, err := end.Store("nova-standard", s3store.Bucket{Name: "nova-standard"})
+	through, err := end.Store("nova-standard", store.Bucket{Name: "nova-standard"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func testDeletesGoThroughTheCaches(t *testing.T) {
 	stores.AllowDamage() // Nothing watches these objects.
 	for i := range 3 {
 		keys = append(keys, fmt.Sprintf("data/b c/%d@1~%d", i, i))
-		body := &exec.Body{N: 3, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("val")) }}
+		body := &driver.Body{N: 3, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("val")) }}
 		if r, err := directStore(c.objects["nova-standard"]).Do(t.Context(), core.Create(core.Obj{Store: "nova-standard", Key: keys[i]}, nil, c.Dials.NotAfter(WallClock())), body); r.Outcome != core.OK {
 			t.Fatal(r, err)
 		}

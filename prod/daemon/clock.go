@@ -8,8 +8,8 @@ import (
 
 	"nova/core"
 	"nova/internal/wait"
-	"nova/prod/daemon/internal/gate"
-	"nova/prod/exec"
+	"nova/prod/driver"
+	"nova/prod/gate"
 )
 
 // dateTolerance is how exactly a store's clock can be read off the dates of its answers, which are
@@ -20,9 +20,9 @@ const dateTolerance = core.Ms(1500)
 // measured by the clock of the process. So while that clock and the stores' clocks disagree by
 // more than the allowed skew, nothing is deleted, and no date is written by which something
 // will be deleted later: a watermark, a second look, the end of a grace (G11, C7).
-func (c *Cluster) guardedByClock(meta exec.Metastore) (map[core.Store]exec.ObjectStore, exec.Metastore) {
+func (c *Cluster) guardedByClock(meta driver.Metastore) (map[core.Store]driver.ObjectStore, driver.Metastore) {
 	h := newClockGuard(c)
-	all := make(map[core.Store]exec.ObjectStore, len(c.objects))
+	all := make(map[core.Store]driver.ObjectStore, len(c.objects))
 	for name, s := range c.objects {
 		if home := c.Stores.Home(core.Standard); name != home {
 			s = &slotKeeper{ObjectStore: s, home: home, ask: c.objects[home]}
@@ -94,7 +94,7 @@ func (h *clockGuard) measure(ctx context.Context) (core.Ms, bool) {
 
 // guardedStore is a store to which no delete is sent while the clocks disagree.
 type guardedStore struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	*clockGuard
 }
 
@@ -113,7 +113,7 @@ func (s *guardedStore) Delete(ctx context.Context, keys []string) ([]core.Reply,
 // guardedMetastore is a metastore to which no transaction is sent while the clocks disagree. Reads
 // go on.
 type guardedMetastore struct {
-	exec.Metastore
+	driver.Metastore
 	*clockGuard
 }
 

@@ -19,22 +19,22 @@ import (
 	"nova/core/keys"
 	"nova/internal/reload"
 	"nova/internal/remedy"
-	"nova/prod/daemon/internal/gate"
 	"nova/prod/daemon/internal/scan"
-	"nova/prod/exec"
+	"nova/prod/driver"
+	"nova/prod/gate"
 	"nova/prod/internal/inuse"
-	"nova/prod/internal/pressure"
-	"nova/prod/internal/usage"
 	"nova/prod/journal"
-	"nova/prod/s3store"
+	"nova/prod/pressure"
+	"nova/prod/store"
+	"nova/prod/usage"
 )
 
 // Config says which cluster a process belongs to.
 type Config struct {
-	// Meta holds the cluster's rows; see etcdmeta.Database.
-	Meta exec.Database
+	// Meta holds the cluster's rows; see etcd.Database.
+	Meta driver.Database
 	// S3 is the endpoint that serves all buckets.
-	S3 s3store.Config
+	S3 store.Config
 	// Buckets are the S3 buckets of each class. The first of a class is the home
 	// of its settled objects; up to three hold a chain's slots. Both classes need
 	// at least one.
@@ -56,7 +56,7 @@ type Config struct {
 	// MostWaitingRows begins a round of rewrites in such a metastore; 0: only the quota does.
 	MostWaitingRows int64
 	// MetastoreDisk measures the disk of such a metastore, unless the reserve of S3.Backend covers that; may be nil.
-	MetastoreDisk func() exec.MetastoreDisk
+	MetastoreDisk func() driver.MetastoreDisk
 	// Heap returns core.Space.Heap, which counts only with EmbedsMetastore; may be nil.
 	Heap func() int64
 	// Clock is the clock of the process's stars, auditors and sessions; nil is WallClock.
@@ -77,13 +77,13 @@ type Config struct {
 }
 
 // Bucket returns the S3 bucket of a store.
-func (c *Config) Bucket(s core.Store) s3store.Bucket {
+func (c *Config) Bucket(s core.Store) store.Bucket {
 	for _, b := range c.buckets() {
 		if b.Name == string(s) {
 			return b
 		}
 	}
-	return s3store.Bucket{Name: string(s)}
+	return store.Bucket{Name: string(s)}
 }
 
 // Cluster is the metastore and the stores of a cluster as one process has opened them. All
@@ -103,10 +103,10 @@ type Cluster struct {
 
 	identity format.Membership // as it was read at the start
 	clock    func() core.Ms    // nil is WallClock
-	meta     exec.Database
-	s3       *s3store.Endpoint
-	caches   []*s3store.Endpoint
-	objects  map[core.Store]exec.ObjectStore
+	meta     driver.Database
+	s3       *store.Endpoint
+	caches   []*store.Endpoint
+	objects  map[core.Store]driver.ObjectStore
 	gate     *gate.Gate // nil for whoever only looks, or restores
 	unprobed bool       // the stores are not asked what they can do
 	move     move
@@ -116,7 +116,7 @@ type Cluster struct {
 	latest       atomic.Pointer[format.Membership] // as it was read last; nil: as at the start
 	replications replications
 
-	incidents exec.Incidents // of all that runs in this process
+	incidents driver.Incidents // of all that runs in this process
 	auditing  auditing
 	running   running
 	kept      inuse.Streams
@@ -187,7 +187,7 @@ func newCluster(c *Config) (*Cluster, error) {
 		return nil, errors.New("open the cluster: no metastore given")
 	}
 	c.Dials = c.Dials.InProduction()
-	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]exec.ObjectStore{}, looks: c.Looks, clock: c.Clock}
+	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]driver.ObjectStore{}, looks: c.Looks, clock: c.Clock}
 	cl.Spell, cl.embedsMetastore = c.Spell, c.EmbedsMetastore
 	cl.unprobed, cl.Where = c.Unprobed, c.Where
 	cl.pressure.Embedded, cl.pressure.MostWaitingRows = c.EmbedsMetastore, c.MostWaitingRows
@@ -205,7 +205,7 @@ func newCluster(c *Config) (*Cluster, error) {
 // OpenMetastore opens a cluster without its stores, for those who only look at what the
 // metastore knows. It reads two rows, and writes nothing. The dials that processes agree on are those of the
 // cluster.
-func OpenMetastore(ctx context.Context, meta exec.Database, dials core.Dials, log *slog.Logger) (*Cluster, error) {
+func OpenMetastore(ctx context.Context, meta driver.Database, dials core.Dials, log *slog.Logger) (*Cluster, error) {
 	cl := &Cluster{Dials: dials, Log: log, meta: meta}
 	cl.life, cl.end = context.WithCancel(context.Background())
 	ctx, cancel := context.WithTimeoutCause(ctx, scan.Timeout, scan.ErrTimeout)
@@ -286,7 +286,7 @@ func (c *Cluster) connect(ctx context.Context, from *Config) error {
 }
 
 // readGeneration reads the cluster's generation, or begins with 1.
-func (c *Cluster) readGeneration(ctx context.Context, m exec.Session) (uint32, error) {
+func (c *Cluster) readGeneration(ctx context.Context, m driver.Session) (uint32, error) {
 	for {
 		rows, err := m.Get(ctx, []string{keys.GenerationKey})
 		switch {
@@ -327,7 +327,7 @@ func (c *Cluster) Close() {
 }
 
 // metastore is a metastore with a session of its own. It sends nothing yet.
-func (c *Cluster) metastore() (exec.Session, error) {
+func (c *Cluster) metastore() (driver.Session, error) {
 	return c.checkedMeta().Session(c.Dials.SessionTTL, c.Log)
 }
 
@@ -340,18 +340,18 @@ func processName(id string) string {
 // and the environment of its machines.
 type host struct {
 	env    core.Env
-	meta   exec.Session
-	driver *exec.Driver
+	meta   driver.Session
+	driver *driver.Driver
 	tally  *Tally
 }
 
 // newHost makes a host for the process id. change may adjust the driver's
 // options.
-func (c *Cluster) newHost(id string, tally *Tally, log *slog.Logger, change func(*exec.Options)) (*host, error) {
+func (c *Cluster) newHost(id string, tally *Tally, log *slog.Logger, change func(*driver.Options)) (*host, error) {
 	return c.newHostWithTTL(c.Dials.SessionTTL, id, tally, log, change)
 }
 
-func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog.Logger, change func(*exec.Options)) (*host, error) {
+func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog.Logger, change func(*driver.Options)) (*host, error) {
 	meta, err := c.checkedMeta().Session(ttl, c.Log)
 	if err != nil {
 		return nil, err
@@ -359,7 +359,7 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 	if tally == nil {
 		tally = &Tally{}
 	}
-	o := exec.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Retired: c.isRetired, Now: c.now, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
+	o := driver.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Retired: c.isRetired, Now: c.now, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
 	o.JoinedScans, o.JoinedDelay = meta, c.pressure.Delay
 	o.Unhedged = !c.s3.About().Networked
 	if c.gate != nil {
@@ -368,7 +368,7 @@ func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog
 	if change != nil {
 		change(&o)
 	}
-	d, err := exec.New(o)
+	d, err := driver.New(o)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // copiesReadEvery bounds the requests that scrapes send to a bucket for the history of its copies.
@@ -57,7 +57,7 @@ func copyMetrics(m metric.Meter, c *Cluster) error {
 }
 
 func (c *Cluster) copyHistory(ctx context.Context) (mirror.History, error) {
-	home, opened := directStore(c.objects[c.identity.Home()]).(*s3store.Store)
+	home, opened := directStore(c.objects[c.identity.Home()]).(*store.Store)
 	if !opened || slices.Contains(c.incidents.Away(), string(home.Name())) {
 		return mirror.History{}, errStoreUnavailable
 	}

@@ -8,8 +8,8 @@ import (
 	"nova/core"
 	"nova/internal/reload"
 	"nova/internal/wait"
-	"nova/prod/exec"
-	"nova/prod/internal/usage"
+	"nova/prod/driver"
+	"nova/prod/usage"
 )
 
 // watchCredentials puts the problems of the store's credentials into the log and the status.
@@ -20,7 +20,7 @@ func (c *Cluster) watchCredentials(from *Config) {
 	}
 }
 
-// selfChecking is a metastore that finds problems which no request shows; see pgmeta.Database.
+// selfChecking is a metastore that finds problems which no request shows; see postgres.Database.
 type selfChecking interface {
 	StartProblem() error
 	VacuumNote() string
@@ -54,7 +54,7 @@ func (c *Cluster) lockedOut() error {
 	}
 	away := c.incidents.Away()
 	for _, store := range c.Stores.ByClass[core.Standard] {
-		if !slices.Contains(away, string(store)) && !slices.Contains(away, exec.WritesTo(string(store))) {
+		if !slices.Contains(away, string(store)) && !slices.Contains(away, driver.WritesTo(string(store))) {
 			return nil
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/wait"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // DamagedObject is a slot, or an object of a backup or the change log, whose copy is missing or
@@ -264,7 +264,7 @@ func damageMetrics(m metric.Meter, c *Cluster) error {
 		return err
 	}
 	_, err = m.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
-		if len(c.auditing.all()) == 0 || slices.Contains(c.incidents.Away(), exec.MetastoreAnswers) {
+		if len(c.auditing.all()) == 0 || slices.Contains(c.incidents.Away(), driver.MetastoreAnswers) {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)

@@ -7,7 +7,7 @@ import (
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/transcript"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // Decommission takes a star out of use for good, as far as it goes: done says
@@ -20,7 +20,7 @@ func (s *Session) Decommission(ctx context.Context, o admin.Order, progress func
 	if s.c.gate != nil { // A restore may undo the record, and a star of that name then writes new slots.
 		s.c.gate.ShortenLease()
 	}
-	h, err := s.c.newHost("operator", nil, s.c.Log, func(o *exec.Options) { o.Stores, o.Meta = s.c.guardedByClock(o.Meta) })
+	h, err := s.c.newHost("operator", nil, s.c.Log, func(o *driver.Options) { o.Stores, o.Meta = s.c.guardedByClock(o.Meta) })
 	if err != nil {
 		return false, r, fmt.Errorf("decommission star %s: %w", o.Star, err)
 	}

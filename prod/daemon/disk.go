@@ -4,12 +4,12 @@ import (
 	"fmt"
 
 	"nova/core/backup"
-	"nova/prod/internal/erasure"
-	"nova/prod/s3store"
+	"nova/prod/pressure/erasure"
+	"nova/prod/store"
 )
 
 // admitToDisk is Disk.Admit, and says when there will be room.
-func (c *Cluster) admitToDisk(disk s3store.Disk) error {
+func (c *Cluster) admitToDisk(disk store.Disk) error {
 	err := disk.Admit()
 	if err == nil || disk.ClockBehind {
 		return err

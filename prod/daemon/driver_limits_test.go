@@ -13,11 +13,11 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // auditorsDriver starts an auditor, and returns the driver through which its duties reach the stores.
-func auditorsDriver(t *testing.T, c *Cluster, cfg AuditorConfig) *exec.Driver {
+func auditorsDriver(t *testing.T, c *Cluster, cfg AuditorConfig) *driver.Driver {
 	t.Helper()
 	a, err := c.StartAuditor(cfg)
 	if err != nil {
@@ -76,9 +76,9 @@ func TestAnAuditorWithAWrongClockSendsNoDelete(t *testing.T) {
 }
 
 // footerStore answers every request with a footer.
-type footerStore struct{ exec.ObjectStore }
+type footerStore struct{ driver.ObjectStore }
 
-func (footerStore) Do(context.Context, core.Op, *exec.Body) (core.Reply, error) {
+func (footerStore) Do(context.Context, core.Op, *driver.Body) (core.Reply, error) {
 	return core.Reply{Val: string(format.EncodeFooter([]format.Chunk{{Stream: 1, Count: 1, Len: 1}}))}, nil
 }
 
@@ -91,7 +91,7 @@ func TestASessionKeepsAFooterForItsLifetime(t *testing.T) {
 			t.Fatal(err)
 		}
 		var gets atomic.Int64
-		cached := s.reader.Cache.Stores(map[core.Store]exec.ObjectStore{"a": readCounter{footerStore{}, &gets}})["a"]
+		cached := s.reader.Cache.Stores(map[core.Store]driver.ObjectStore{"a": readCounter{footerStore{}, &gets}})["a"]
 		readAfter := func(pause core.Ms, want int64) {
 			time.Sleep(time.Duration(pause) * time.Millisecond)
 			_, err := cached.Do(t.Context(), core.ReadRange(core.Obj{Store: "a", Key: "k"}, 0, 100), nil)

@@ -35,7 +35,7 @@ func (s *Session) fetchExtents(ctx context.Context, extents []serve.Extent, unti
 	return bytes, err
 }
 
-// sinks takes the bytes that the driver fetches for reads; see exec.Sinks.
+// sinks takes the bytes that the driver fetches for reads; see driver.Sinks.
 type sinks struct {
 	mu   sync.Mutex
 	next int

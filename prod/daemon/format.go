@@ -10,7 +10,7 @@ import (
 	"nova/core/format"
 	"nova/internal/format0"
 	"nova/internal/wait"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 var (
@@ -23,7 +23,7 @@ var (
 )
 
 // checkNotFormat0 refuses a cluster with streams in format 0, which would seem not to exist.
-func checkNotFormat0(ctx context.Context, meta exec.Metastore) error {
+func checkNotFormat0(ctx context.Context, meta driver.Metastore) error {
 	rows, err := meta.Get(ctx, []string{format0.CounterKey})
 	if err != nil {
 		return fmt.Errorf("read from the metastore which format the cluster has: %w", failedRead{err})

@@ -12,8 +12,8 @@ import (
 	"nova/core/serve"
 	"nova/internal/remedy"
 	"nova/internal/wait"
-	"nova/prod/daemon/internal/gate"
-	"nova/prod/exec"
+	"nova/prod/driver"
+	"nova/prod/gate"
 )
 
 // Errors of Open and Init, and of a star or an auditor that has ended because of its etcd.
@@ -67,7 +67,7 @@ func (c *Cluster) awaitFirstCheck(ctx context.Context) error {
 }
 
 // checkedMeta is the database for whoever writes.
-func (c *Cluster) checkedMeta() exec.Database {
+func (c *Cluster) checkedMeta() driver.Database {
 	if c.gate == nil {
 		return c.meta
 	}

@@ -14,8 +14,8 @@ import (
 	"nova/core/guard"
 	"nova/core/incident"
 	"nova/internal/remedy"
-	"nova/prod/daemon/internal/auditlog"
-	"nova/prod/exec"
+	"nova/prod/auditlog"
+	"nova/prod/driver"
 )
 
 // GuardMode says what an auditor does with a mutation to which its guard objects (core/guard).
@@ -54,7 +54,7 @@ func (c *Cluster) newGuard(mode GuardMode, a *Auditor, log *slog.Logger) *audito
 }
 
 // forMachine returns the guard of a machine that begins.
-func (g *auditorGuard) forMachine() exec.Guard {
+func (g *auditorGuard) forMachine() driver.Guard {
 	if g == nil {
 		return nil
 	}
@@ -62,10 +62,10 @@ func (g *auditorGuard) forMachine() exec.Guard {
 	return g
 }
 
-// Replied implements exec.Guard.
+// Replied implements driver.Guard.
 func (g *auditorGuard) Replied(at core.Path, r *core.Reply) { g.hear(g.guard.Replied(at, r)) }
 
-// Sent implements exec.Guard.
+// Sent implements driver.Guard.
 func (g *auditorGuard) Sent(now core.Ms, e *core.Effect) (core.Reply, bool) {
 	o := g.guard.Sent(now, e.Path, &e.Op)
 	g.hear(o)

@@ -6,7 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/guard"
-	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/auditlog"
 )
 
 func TestObjectionsAreGroupedByDutyAndRule(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"nova/core/backup"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // contradictions compares the change log with etcd, to find what another copy of etcd has written
@@ -37,7 +37,7 @@ func contradictions(ctx context.Context, c *Cluster) ([]law.Breach, error) {
 func contradictionsIn(ctx context.Context, h *host, stores []core.Store, objects []string) ([]law.Breach, error) {
 	logged := map[string][]string{} // the values of each row
 	var reads core.Group[backup.Read]
-	err := h.driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool {
+	err := h.driver.Run(ctx, driver.StepFunc(func(t core.Turn) bool {
 		return reads.Run(t, len(objects), scrubWidth, func(i int, read *backup.Read, t core.Turn) bool {
 			rows, v := read.Rows(t, stores, objects[i])
 			for _, row := range rows {

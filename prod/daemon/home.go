@@ -12,7 +12,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/wait"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // ErrOtherHome is wrapped by the error of a process whose first standard bucket is not the
@@ -88,9 +88,9 @@ func (c *Cluster) noteRetired(m format.Membership) {
 // slotKeeper is another store than the home, as an auditor may use it: no slot is deleted from it
 // while the home does not answer. If the home is lost, those slots are the last copies of their records.
 type slotKeeper struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	home core.Store
-	ask  exec.ObjectStore // the home
+	ask  driver.ObjectStore // the home
 }
 
 // Delete deletes, unless that would take a slot while the home does not answer.

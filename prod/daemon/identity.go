@@ -9,7 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // IdentityOptions say which bucket gets the cluster's object again, and from where.
@@ -22,7 +22,7 @@ type IdentityOptions struct {
 // RepairIdentity writes the object that says whose a bucket is, if that is missing or damaged. It
 // refuses a bucket that has nothing else of the cluster: its answers would condemn every record.
 func RepairIdentity(ctx context.Context, c Config, o IdentityOptions) (_ format.Cluster, written bool, err error) {
-	endpoint, err := s3store.Connect(c.S3)
+	endpoint, err := store.Connect(c.S3)
 	if err != nil {
 		return format.Cluster{}, false, err
 	}
@@ -75,14 +75,14 @@ func storedMembership(ctx context.Context, c *Config) (m format.Membership, _ er
 
 // backedUpMembership reads the cluster's row from the newest intact manifest. The endpoint is of no
 // cluster, so it asks no bucket whose it is, and its keys begin with the cluster's id.
-func backedUpMembership(ctx context.Context, c *Config, endpoint *s3store.Endpoint, which string) (newest format.Membership, err error) {
+func backedUpMembership(ctx context.Context, c *Config, endpoint *store.Endpoint, which string) (newest format.Membership, err error) {
 	cluster, err := findCluster(ctx, c, which)
 	if err != nil {
 		return newest, err
 	}
 	folder, newestKey, failed := cluster.ID+"/", "", errNoBackupFound
 	for _, bucket := range c.Buckets[core.Standard] {
-		store, err := endpoint.Store(core.Store(bucket), s3store.Bucket{Name: bucket})
+		store, err := endpoint.Store(core.Store(bucket), store.Bucket{Name: bucket})
 		if err != nil {
 			return newest, err
 		}

@@ -16,8 +16,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/remedy"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // checkAgreement refuses dials that others of the cluster do not count on.
@@ -88,8 +88,8 @@ func Init(ctx context.Context, c Config, o InitOptions) (format.Membership, erro
 type initialization struct {
 	Config
 	InitOptions
-	endpoint *s3store.Endpoint // of no cluster yet: it asks whose the buckets are
-	whole    context.Context   // is not bounded by Within
+	endpoint *store.Endpoint // of no cluster yet: it asks whose the buckets are
+	whole    context.Context // is not bounded by Within
 }
 
 func (i *initialization) run(ctx context.Context) (m format.Membership, err error) {
@@ -142,7 +142,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 
 // readMembership reads the row that says which cluster this is. If there is none, the id is
 // empty.
-func readMembership(ctx context.Context, meta exec.Session) (m format.Membership, at core.Version, err error) {
+func readMembership(ctx context.Context, meta driver.Session) (m format.Membership, at core.Version, err error) {
 	rows, err := meta.Get(ctx, []string{keys.ClusterKey, keys.RestoringKey})
 	if err != nil {
 		return m, at, fmt.Errorf("read from the metastore which cluster this is: %w", failedRead{err})
@@ -170,7 +170,7 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 			return m, err
 		}
 	}
-	var fresh []*s3store.Store
+	var fresh []*store.Store
 	for _, b := range i.buckets() {
 		if m.IsRetired(core.Store(b.Name)) {
 			continue
@@ -182,7 +182,7 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 		if !slices.Contains(m.Stores, s.Name()) {
 			fresh = append(fresh, s)
 			err = i.checkUnused(i.whole, s, m.Cluster) // It may have to pass deleted keys.
-		} else if err = s.BelongsTo(ctx, m.Cluster); errors.As(err, new(*s3store.WrongStore)) {
+		} else if err = s.BelongsTo(ctx, m.Cluster); errors.As(err, new(*store.WrongStore)) {
 			err = strayedError(ctx, s, err)
 		}
 		if err != nil {
@@ -213,7 +213,7 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 		if format.CutNotice(i.Name) != i.Name {
 			return m, fmt.Errorf("the name %q ends like the mark of a format: choose another", i.Name)
 		}
-		m.Cluster = format.Cluster{ID: s3store.NewID(), Name: i.Name, Made: time.UnixMilli(int64(WallClock())).UTC().Format(time.RFC3339), By: operator()}
+		m.Cluster = format.Cluster{ID: store.NewID(), Name: i.Name, Made: time.UnixMilli(int64(WallClock())).UTC().Format(time.RFC3339), By: operator()}
 		m.Upgrade = format.Upgrade{To: format.Newest(), Unfinished: i.Upgrading}
 		return m, nil
 	}
@@ -240,7 +240,7 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 
 // checkSettings is stricter than the probe of a start, which stops no cluster for a mere cost. The buckets
 // of a cluster in format 0 are in use already.
-func (i *initialization) checkSettings(ctx context.Context, s *s3store.Store, c format.Cluster) error {
+func (i *initialization) checkSettings(ctx context.Context, s *store.Store, c format.Cluster) error {
 	if i.Unprobed || i.Upgrading {
 		return nil
 	}
@@ -265,7 +265,7 @@ func (i *initialization) checkNobodyRuns(ctx context.Context, m format.Membershi
 }
 
 // checkUnused refuses a bucket that holds another cluster than c, unless Beside allows it.
-func (i *initialization) checkUnused(ctx context.Context, s *s3store.Store, c format.Cluster) error {
+func (i *initialization) checkUnused(ctx context.Context, s *store.Store, c format.Cluster) error {
 	err := checkUnused(ctx, s, c)
 	if i.Beside && errors.Is(err, ErrOnlyInBucket) {
 		return nil
@@ -273,7 +273,7 @@ func (i *initialization) checkUnused(ctx context.Context, s *s3store.Store, c fo
 	return err
 }
 
-func checkUnused(ctx context.Context, s *s3store.Store, c format.Cluster) error {
+func checkUnused(ctx context.Context, s *store.Store, c format.Cluster) error {
 	others, err := s.Clusters(ctx)
 	if err != nil {
 		return err
@@ -298,9 +298,9 @@ func listClusters(cs []format.Cluster) string {
 }
 
 // strayedError says that a bucket of the cluster is not there, and what is there instead.
-func strayedError(ctx context.Context, s *s3store.Store, wrong error) error {
+func strayedError(ctx context.Context, s *store.Store, wrong error) error {
 	others, err := s.Clusters(ctx)
-	if f := (*s3store.Fault)(nil); errors.As(err, &f) && f.WrongRegion() {
+	if f := (*store.Fault)(nil); errors.As(err, &f) && f.WrongRegion() {
 		return wrong // It names the remedy.
 	}
 	if err != nil && !isGone(wrong) {

@@ -12,8 +12,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/wait"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // Two first starts on one bucket each write their cluster's object, and then look for another. So at
@@ -24,7 +24,7 @@ const (
 )
 
 // checkAlone refuses a bucket in which another cluster has begun since checkUnused.
-func (i *initialization) checkAlone(ctx context.Context, s *s3store.Store, own format.Cluster) error {
+func (i *initialization) checkAlone(ctx context.Context, s *store.Store, own format.Cluster) error {
 	for range rivalChecks {
 		all, err := s.Clusters(ctx)
 		if err != nil || i.Beside || !slices.ContainsFunc(all, func(c format.Cluster) bool { return c.ID != own.ID }) {
@@ -41,8 +41,8 @@ func (i *initialization) checkAlone(ctx context.Context, s *s3store.Store, own f
 // withdraw removes a cluster whose row names no bucket yet. The row goes first, so that no other
 // Init on this etcd finishes the cluster. If a bucket has more of the cluster than its one object,
 // the row is from an old snapshot, and nothing is removed.
-func (i *initialization) withdraw(ctx context.Context, meta exec.Session, own format.Membership, row core.Version) error {
-	var stores []*s3store.Store
+func (i *initialization) withdraw(ctx context.Context, meta driver.Session, own format.Membership, row core.Version) error {
+	var stores []*store.Store
 	for _, b := range i.buckets() {
 		s, err := i.endpoint.Store(core.Store(b.Name), b)
 		if err != nil {
@@ -63,7 +63,7 @@ func (i *initialization) withdraw(ctx context.Context, meta exec.Session, own fo
 }
 
 // deleteIdentity removes a cluster of which the buckets have nothing else. keepIfAdopted must follow.
-func deleteIdentity(ctx context.Context, stores []*s3store.Store, c format.Cluster) (err error) {
+func deleteIdentity(ctx context.Context, stores []*store.Store, c format.Cluster) (err error) {
 	object := c.ID + "/" + identityKey
 	for _, s := range stores {
 		if _, failed := s.Delete(ctx, []string{object}); failed != nil {
@@ -75,8 +75,8 @@ func deleteIdentity(ctx context.Context, stores []*s3store.Store, c format.Clust
 
 // keepIfAdopted writes a withdrawn cluster's objects again if a takeover has begun to finish it meanwhile. That writes
 // its generation and then reads the cluster's object, so it serves only if its generation has preceded the deletes.
-func keepIfAdopted(ctx context.Context, stores []*s3store.Store, m format.Membership) (err error) {
-	adopted := slices.ContainsFunc(stores, func(s *s3store.Store) bool {
+func keepIfAdopted(ctx context.Context, stores []*store.Store, m format.Membership) (err error) {
+	adopted := slices.ContainsFunc(stores, func(s *store.Store) bool {
 		onlyObject, unlisted := isBare(ctx, s, m.ID)
 		err = errors.Join(err, unlisted)
 		return !onlyObject && unlisted == nil
@@ -90,10 +90,10 @@ func keepIfAdopted(ctx context.Context, stores []*s3store.Store, m format.Member
 }
 
 // identityKey is the object that says whose a bucket is.
-const identityKey = s3store.Reserved + "cluster"
+const identityKey = store.Reserved + "cluster"
 
 // isBare reports whether a bucket has nothing of a cluster beyond that object.
-func isBare(ctx context.Context, s *s3store.Store, id string) (bool, error) {
+func isBare(ctx context.Context, s *store.Store, id string) (bool, error) {
 	page, err := s.Do(ctx, core.List(s.Name(), id+"/"+keys.ManifestsPrefix, "", 1), nil) // This passes no deleted slot.
 	if page.Outcome == core.OK && len(page.Items) == 0 {
 		page, err = s.Do(ctx, core.List(s.Name(), id+"/", "", 2), nil)
@@ -111,7 +111,7 @@ const (
 	stageUsed
 )
 
-func stageOf(ctx context.Context, stores []*s3store.Store, c format.Cluster) (stage, error) {
+func stageOf(ctx context.Context, stores []*store.Store, c format.Cluster) (stage, error) {
 	furthest := stageBare
 	for _, s := range stores {
 		if onlyObject, err := isBare(ctx, s, c.ID); err != nil {
@@ -124,7 +124,7 @@ func stageOf(ctx context.Context, stores []*s3store.Store, c format.Cluster) (st
 		}
 		furthest = stageBegun
 	}
-	if c == s3store.Unidentified(c.ID) {
+	if c == store.Unidentified(c.ID) {
 		return stageWithdrawn, nil
 	}
 	return furthest, nil
@@ -132,7 +132,7 @@ func stageOf(ctx context.Context, stores []*s3store.Store, c format.Cluster) (st
 
 // withoutLosers leaves out the clusters of first starts that have lost, and could not withdraw. If no cluster
 // was used, one stays: of those that have come furthest, that with the lowest id.
-func withoutLosers(ctx context.Context, stores []*s3store.Store, all []format.Cluster) ([]format.Cluster, error) {
+func withoutLosers(ctx context.Context, stores []*store.Store, all []format.Cluster) ([]format.Cluster, error) {
 	var byStage [stageUsed + 1][]format.Cluster
 	furthest := stageWithdrawn
 	for _, c := range all {

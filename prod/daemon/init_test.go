@@ -16,8 +16,8 @@ import (
 	"nova/internal/remedy"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // refused fails unless an error says what it should.
@@ -46,7 +46,7 @@ func testABucketBelongsToItsCluster(t *testing.T) {
 			stores.S3Handler.ServeHTTP(w, r)
 		}
 	}))
-	clusterAt := func(meta exec.Database, standard, express string) Config {
+	clusterAt := func(meta driver.Database, standard, express string) Config {
 		c := configOf(t, stores)
 		c.Meta, c.S3.URL, c.Buckets = meta, url, [core.Classes][]string{{standard}, {express}}
 		return c
@@ -113,17 +113,17 @@ func (d *dying) cut(mutates bool) (happens, answered bool) {
 }
 
 type dyingDatabase struct {
-	exec.Database
+	driver.Database
 	*dying
 }
 
-func (d dyingDatabase) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
+func (d dyingDatabase) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
 	s, err := d.Database.Session(ttl, log)
 	return dyingSession{s, d.dying}, err
 }
 
 type dyingSession struct {
-	exec.Session
+	driver.Session
 	*dying
 }
 
@@ -197,8 +197,8 @@ func testInitIsCutAndRunAgain(t *testing.T) {
 			if list, err := c.listBackups(t.Context()); list.Floor(1) == 0 {
 				t.Errorf("cut at effect %d: the backups are %v: %v", n, list.Backups, err)
 			}
-			for _, store := range c.storeNames() {
-				all, err := directStore(c.objects[store]).(*s3store.Store).Clusters(t.Context())
+			for _, storeName := range c.storeNames() {
+				all, err := directStore(c.objects[storeName]).(*store.Store).Clusters(t.Context())
 				made := 0
 				for _, one := range all {
 					if one.Name == name {
@@ -206,7 +206,7 @@ func testInitIsCutAndRunAgain(t *testing.T) {
 					}
 				}
 				if err != nil || made != 1 {
-					t.Errorf("cut at effect %d: bucket %s holds %d clusters of that name, %v", n, store, made, err)
+					t.Errorf("cut at effect %d: bucket %s holds %d clusters of that name, %v", n, storeName, made, err)
 				}
 			}
 			c.Close()

@@ -8,7 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/transcript"
-	"nova/prod/exec"
+	"nova/prod/driver"
 	"nova/prod/journal"
 )
 
@@ -21,10 +21,10 @@ func (c *Cluster) runMachine(ctx context.Context, h *host, b transcript.Begin, s
 }
 
 // runGuarded is runMachine under a guard; nil is none.
-func (c *Cluster) runGuarded(ctx context.Context, h *host, b transcript.Begin, m transcript.Machine, g exec.Guard) error {
+func (c *Cluster) runGuarded(ctx context.Context, h *host, b transcript.Begin, m transcript.Machine, g driver.Guard) error {
 	ctx, cancel := c.forMachine(ctx)
 	defer cancel()
-	var witness exec.Witness
+	var witness driver.Witness
 	if c.Journal != nil {
 		b.Env = h.env
 		witness = c.Journal.Begin(b, m.State())

@@ -13,7 +13,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // MissingRange is a range of records that no store has intact. The records are not given up:
@@ -303,7 +303,7 @@ func (c *Cluster) awaitsAuditor(ctx context.Context, accepted map[slotID]bool) (
 // acceptLoss writes down that a loss is accepted, and adds the slots that it covers.
 func (s *Session) acceptLoss(ctx context.Context, loss *admin.Loss, accepted map[slotID]bool) error {
 	// The markers get new dates. As for an auditor, the clock must agree with the stores'.
-	h, err := s.c.newHost("operator", nil, s.c.Log, func(o *exec.Options) { o.Stores, o.Meta = s.c.guardedByClock(o.Meta) })
+	h, err := s.c.newHost("operator", nil, s.c.Log, func(o *driver.Options) { o.Stores, o.Meta = s.c.guardedByClock(o.Meta) })
 	if err != nil {
 		return fmt.Errorf("accept a loss: %w", err)
 	}

@@ -10,8 +10,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/daemon/internal/auditlog"
-	"nova/prod/internal/roster"
+	"nova/prod/auditlog"
+	"nova/prod/roster"
 )
 
 // measures are how long things took in a process. The zero value is ready.

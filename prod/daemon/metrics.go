@@ -15,8 +15,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/exec"
-	"nova/prod/internal/unfinished"
+	"nova/prod/api/unfinished"
+	"nova/prod/driver"
 )
 
 // counters are the specification's metrics that are counts of notes, and those
@@ -149,9 +149,9 @@ func dutyMetrics(m metric.Meter, t *Tally) error {
 func outageMetrics(m metric.Meter, c *Cluster) error {
 	_, err := m.Int64ObservableGauge("nova.outage", metric.WithDescription("1 while a store or the metastore is unavailable to this process, or the metastore is full"), metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 		away := c.incidents.Away()
-		all := []string{exec.MetastoreAnswers, exec.MetastoreSpace}
+		all := []string{driver.MetastoreAnswers, driver.MetastoreSpace}
 		for _, name := range c.storeNames() {
-			all = append(all, string(name), exec.WritesTo(string(name)))
+			all = append(all, string(name), driver.WritesTo(string(name)))
 		}
 		for _, what := range all {
 			n := int64(0)

@@ -13,7 +13,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/auditlog"
 )
 
 // scrape reads a process's metrics as Prometheus does: each line's value by its

@@ -11,9 +11,9 @@ import (
 	"nova/core/keys"
 	copies "nova/core/mirror"
 	"nova/prod/daemon/internal/scan"
-	"nova/prod/exec"
+	"nova/prod/driver"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // move is the start of a cluster on a copy of its bucket; see copies.Start.
@@ -22,8 +22,8 @@ type move struct {
 	// probes says that a copy is probed even by Init, since the cluster cannot return to its source.
 	probes      bool
 	timeout     timeout
-	noncePrefix string                        // names the sites of the open stores
-	copy        atomic.Pointer[s3store.Store] // once it has passed the check
+	noncePrefix string                      // names the sites of the open stores
+	copy        atomic.Pointer[store.Store] // once it has passed the check
 }
 
 // soleStore returns the store of a cluster that has only one, or "". No other cluster has copies.
@@ -40,7 +40,7 @@ func (m *move) expect(cluster format.Membership, from *Config) {
 }
 
 // noncePrefixOf says where the terms of a process with these stores are taken.
-func noncePrefixOf(m format.Membership, stores []*s3store.Store) string {
+func noncePrefixOf(m format.Membership, stores []*store.Store) string {
 	var sites []copies.Site
 	for _, s := range stores {
 		sites = append(sites, copies.SiteOf(s.Place()))
@@ -80,7 +80,7 @@ func CheckBucket(ctx context.Context, c Config, m format.Membership, receipt str
 }
 
 // checkMove refuses a store that lacks what the cluster has written to its copy, or to its source.
-func (c *Cluster) checkMove(ctx context.Context, s *s3store.Store) (needsProbe bool, _ error) {
+func (c *Cluster) checkMove(ctx context.Context, s *store.Store) (needsProbe bool, _ error) {
 	if s.Name() != c.move.store {
 		return false, nil
 	}
@@ -98,7 +98,7 @@ func (c *Cluster) readProgress(ctx context.Context) (copies.Progress, error) {
 
 // ReadProgress returns the zero value for a metastore that does not hold the cluster. It goes by the stamp and the
 // beginnings of chains: a row is logged once its copy for the log is gone.
-func ReadProgress(ctx context.Context, meta exec.Database, of format.Cluster) (p copies.Progress, err error) {
+func ReadProgress(ctx context.Context, meta driver.Database, of format.Cluster) (p copies.Progress, err error) {
 	var rev int64
 	var m format.Membership
 	unlogged := map[string]bool{}

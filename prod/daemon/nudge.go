@@ -7,7 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/auditlog"
 )
 
 // nudger wakes an auditor's drains when a marker is written that ripens before they would

@@ -11,8 +11,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/retry"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 const (
@@ -45,10 +45,10 @@ func (c *Cluster) askWhetherBack(what string) {
 	var r core.Reply
 	var err error
 	switch what {
-	case exec.MetastoreAnswers:
+	case driver.MetastoreAnswers:
 		op = core.Get(keys.GenerationKey)
 		r, err = c.meta.Rows(ctx, 0, keys.GenerationKey, keys.GenerationKey+"\x00", 1)
-	case exec.MetastoreSpace:
+	case driver.MetastoreSpace:
 		op, r, err = c.askForSpace(ctx)
 	default:
 		if store, writes := c.storeOfWrites(what); writes {
@@ -64,7 +64,7 @@ func (c *Cluster) askWhetherBack(what string) {
 // storeOfWrites is the store whose writes are away under a name.
 func (c *Cluster) storeOfWrites(what string) (core.Store, bool) {
 	for store := range c.objects {
-		if exec.WritesTo(string(store)) == what {
+		if driver.WritesTo(string(store)) == what {
 			return store, true
 		}
 	}
@@ -72,12 +72,12 @@ func (c *Cluster) storeOfWrites(what string) (core.Store, bool) {
 }
 
 // tryToWrite writes a small object, and deletes it.
-func (c *Cluster) tryToWrite(ctx context.Context, store core.Store) (core.Op, core.Reply, error) {
-	key := s3store.ProbePrefix + strings.ToLower(rand.Text())
-	op := core.Create(core.Obj{Store: store, Key: key}, core.LiteralBody("x"), c.now()+c.Dials.Admission)
-	r, err := c.objects[store].Do(ctx, op, &exec.Body{N: 1, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("x")) }})
+func (c *Cluster) tryToWrite(ctx context.Context, name core.Store) (core.Op, core.Reply, error) {
+	key := store.ProbePrefix + strings.ToLower(rand.Text())
+	op := core.Create(core.Obj{Store: name, Key: key}, core.LiteralBody("x"), c.now()+c.Dials.Admission)
+	r, err := c.objects[name].Do(ctx, op, &driver.Body{N: 1, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("x")) }})
 	if r.Outcome == core.OK {
-		_, _ = c.objects[store].Delete(ctx, []string{key}) // If it stays, the next process to start deletes it.
+		_, _ = c.objects[name].Delete(ctx, []string{key}) // If it stays, the next process to start deletes it.
 	}
 	return op, r, err
 }
@@ -89,7 +89,7 @@ func (c *Cluster) whoIsAway() string {
 		return "do the metastore and the stores answer? " + c.Spell.Command("nova status") + " says more"
 	}
 	for i, what := range away {
-		away[i] = exec.DescribeOutage(what)
+		away[i] = driver.DescribeOutage(what)
 	}
 	return strings.Join(away, ", and ")
 }

@@ -13,16 +13,16 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // gone is a store that does not answer until somebody sets it right.
 type gone struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	back atomic.Bool
 }
 
-func (g *gone) Do(context.Context, core.Op, *exec.Body) (core.Reply, error) {
+func (g *gone) Do(context.Context, core.Op, *driver.Body) (core.Reply, error) {
 	if g.back.Load() {
 		return core.Reply{Outcome: core.Absent}, nil
 	}
@@ -33,7 +33,7 @@ func (g *gone) Do(context.Context, core.Op, *exec.Body) (core.Reply, error) {
 func TestAnOutageEndsForAnIdleProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &gone{}
-		c := &Cluster{Log: slog.New(slog.DiscardHandler), objects: map[core.Store]exec.ObjectStore{"s": s}}
+		c := &Cluster{Log: slog.New(slog.DiscardHandler), objects: map[core.Store]driver.ObjectStore{"s": s}}
 		c.life, c.end = context.WithCancel(t.Context())
 		op := core.Stat(core.Obj{Store: "s", Key: "k"})
 		for range 10 {

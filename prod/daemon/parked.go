@@ -9,7 +9,7 @@ import (
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // ParkedMarker is a marker that failed for good and waits for an operator.
@@ -56,7 +56,7 @@ func (c *Cluster) Parked(ctx context.Context, duty string, f func(ParkedMarker) 
 func (s *Session) Unpark(ctx context.Context, o admin.Unparking) (admin.Unpark, error) {
 	var m admin.Unpark
 	// The markers get new dates. As for an auditor, the clock must agree with the stores'.
-	h, err := s.c.newHost("operator", nil, s.c.Log, func(o *exec.Options) { o.Stores, o.Meta = s.c.guardedByClock(o.Meta) })
+	h, err := s.c.newHost("operator", nil, s.c.Log, func(o *driver.Options) { o.Stores, o.Meta = s.c.guardedByClock(o.Meta) })
 	if err != nil {
 		return m, fmt.Errorf("put parked markers back: %w", err)
 	}

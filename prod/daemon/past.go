@@ -12,7 +12,7 @@ import (
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/internal/human"
-	"nova/prod/daemon/internal/dryrun"
+	"nova/prod/restore/dryrun"
 )
 
 // Past is a cluster as it was at a time within its undo window. Its rows are temporary, and it sends

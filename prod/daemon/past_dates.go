@@ -14,7 +14,7 @@ import (
 	copies "nova/core/mirror"
 	"nova/core/restore"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // judgeDates compares the dates of the slots that a restore has left out with their stores' own times. It adds a loss
@@ -51,12 +51,12 @@ func (p *Past) judgeDates(ctx context.Context, late []restore.LateSlot, until co
 func (c *Cluster) firstWritten(ctx context.Context, class core.Class, key string) (first core.Ms, _ error) {
 	var unanswered error
 	for _, name := range c.Stores.ByClass[class] {
-		s, err := c.s3.Store(name, s3store.Bucket{Name: string(name), Express: class == core.Express})
+		s, err := c.s3.Store(name, store.Bucket{Name: string(name), Express: class == core.Express})
 		if err != nil {
 			return 0, err
 		}
 		at, err := s.Written(ctx, key)
-		if fault, ok := errors.AsType[*s3store.Fault](err); ok && fault.Unavailable() {
+		if fault, ok := errors.AsType[*store.Fault](err); ok && fault.Unavailable() {
 			unanswered = fmt.Errorf("%w: %w", errStoreUnavailable, err)
 		}
 		if err == nil && (first == 0 || at < first) {

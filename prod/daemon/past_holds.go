@@ -12,7 +12,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/keys"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // Recovery says what a hold is for. Its names are whole, whatever the token's prefix.
@@ -37,7 +37,7 @@ type Held struct {
 }
 
 // ReadHolds describes the holds of a listing that have not ended, the longest first. Run drives a machine over the stores.
-func ReadHolds(list *backup.List, stores []core.Store, run func(exec.StepFunc)) (all []Held) {
+func ReadHolds(list *backup.List, stores []core.Store, run func(driver.StepFunc)) (all []Held) {
 	for _, h := range slices.SortedFunc(slices.Values(list.Holds), func(a, b keys.Hold) int { return cmp.Compare(b.Until, a.Until) }) {
 		ended := len(list.Backups) == 0 || h.Until <= list.Backups[0].Began
 		if ended || slices.ContainsFunc(all, func(x Held) bool { return x.owner == h.Owner }) {
@@ -66,7 +66,7 @@ func (c *Cluster) Holds(ctx context.Context) ([]Held, error) {
 		return nil, err
 	}
 	defer h.endAsCrash() // It holds no lease.
-	all := ReadHolds(&list, c.Stores.ByClass[core.Standard], func(step exec.StepFunc) { err = cmp.Or(err, c.runUnrecorded(ctx, h, step)) })
+	all := ReadHolds(&list, c.Stores.ByClass[core.Standard], func(step driver.StepFunc) { err = cmp.Or(err, c.runUnrecorded(ctx, h, step)) })
 	return all, err
 }
 

@@ -13,7 +13,7 @@ import (
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // pauseCopies keeps a copy of each pause in the first standard bucket, from where a restore brings it
@@ -114,7 +114,7 @@ func (c *Cluster) CopyPauses(ctx context.Context) error {
 const mostPauseCopies = 1000
 
 // copyPauses reports whether the bucket now has these copies, and no others.
-func (c *Cluster) copyPauses(ctx context.Context, d *exec.Driver, wanted map[string]string) bool {
+func (c *Cluster) copyPauses(ctx context.Context, d *driver.Driver, wanted map[string]string) bool {
 	home := c.Stores.Home(core.Standard)
 	for key, val := range wanted {
 		create := core.Create(core.Obj{Store: home, Key: key}, core.LiteralBody(format.Seal(key, val)), c.Dials.NotAfter(c.now()))
@@ -133,7 +133,7 @@ func (c *Cluster) copyPauses(ctx context.Context, d *exec.Driver, wanted map[str
 
 // restorePauses puts back the pauses that have a copy and are not over. Each write compares the restore's claim,
 // because a late one would undo what the operator has paused or resumed since.
-func (c *Cluster) restorePauses(ctx context.Context, d *exec.Driver, claim []core.Write) error {
+func (c *Cluster) restorePauses(ctx context.Context, d *driver.Driver, claim []core.Write) error {
 	home := c.Stores.Home(core.Standard)
 	page := d.Do(ctx, core.List(home, keys.PausesPrefix, "", mostPauseCopies))
 	if page.Outcome != core.OK {

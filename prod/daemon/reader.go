@@ -14,10 +14,10 @@ import (
 	"nova/internal/sizes"
 	"nova/internal/wait"
 	"nova/prod/budget"
-	"nova/prod/daemon/internal/ingest"
-	"nova/prod/daemon/internal/readahead"
-	"nova/prod/daemon/internal/records"
 	"nova/prod/daemon/internal/scan"
+	"nova/prod/star/ingest"
+	"nova/prod/star/readahead"
+	"nova/prod/star/records"
 )
 
 // planChunks is for how many chunks a plan is made, about.

@@ -6,7 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // Unabsorbed is where those records of a stream may be that no ref names yet.
@@ -91,7 +91,7 @@ func (s *Session) confirmExpired(ctx context.Context, m *serve.ReadPlan, id, fro
 	defer done()
 	*m = serve.ReadPlan{}
 	var verdict core.Verdict
-	err = s.host.driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool {
+	err = s.host.driver.Run(ctx, driver.StepFunc(func(t core.Turn) bool {
 		t.Now -= lead
 		verdict = m.Step(t, &s.host.env, id, from, limit)
 		return verdict != core.Working

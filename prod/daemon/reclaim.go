@@ -9,8 +9,8 @@ import (
 	"nova/core"
 	"nova/core/law"
 	"nova/core/reclaim"
-	"nova/prod/daemon/internal/verify"
-	"nova/prod/exec"
+	"nova/prod/admin/verify"
+	"nova/prod/driver"
 )
 
 // ReclaimOptions says how Reclaim works.
@@ -53,7 +53,7 @@ func (c *Cluster) Reclaim(ctx context.Context, o ReclaimOptions) (Reclaimed, err
 		return r, err
 	}
 	budgets := verify.NewBudgets(o.BytesPerSecond, c.storeNames())
-	h, err := c.newHost("reclaim", nil, c.Log, func(x *exec.Options) {
+	h, err := c.newHost("reclaim", nil, c.Log, func(x *driver.Options) {
 		x.OnNote, x.Bytes, x.Requests = nil, budgets.Bytes, budgets.Requests
 	})
 	if err != nil {

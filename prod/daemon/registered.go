@@ -8,7 +8,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/wait"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 
 // AwaitStopped fails if a star or an auditor stays registered. The registration of one that was killed is given time
 // to expire.
-func AwaitStopped(ctx context.Context, meta exec.Database, d *core.Dials) error {
+func AwaitStopped(ctx context.Context, meta driver.Database, d *core.Dials) error {
 	deadline := time.Now().Add(time.Duration(d.SessionTTL)*time.Millisecond + leaseSlack)
 	for {
 		found, err := registered(ctx, meta)
@@ -39,7 +39,7 @@ func AwaitStopped(ctx context.Context, meta exec.Database, d *core.Dials) error 
 }
 
 // registered names the stars and auditors that run.
-func registered(ctx context.Context, meta exec.Database) (found []string, _ error) {
+func registered(ctx context.Context, meta driver.Database) (found []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, stepWithin)
 	defer cancel()
 	for _, rows := range []func() (from, end string){keys.StarsRange, keys.AuditorsRange} {

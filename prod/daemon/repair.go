@@ -13,9 +13,9 @@ import (
 	"nova/core/admin"
 	"nova/core/keys"
 	"nova/internal/retry"
-	"nova/prod/daemon/internal/salvage"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/admin/salvage"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 type (
@@ -40,7 +40,7 @@ func (c *Cluster) openAllBuckets(ctx context.Context) (*allBuckets, error) {
 	b, stores := &allBuckets{c: c}, maps.Clone(c.objects)
 	for _, name := range c.inUse(c.identity.Stores) {
 		if _, opened := stores[name]; !opened {
-			s, err := c.s3.Store(name, s3store.Bucket{Name: string(name), Express: s3store.NamesDirectory(string(name))})
+			s, err := c.s3.Store(name, store.Bucket{Name: string(name), Express: store.NamesDirectory(string(name))})
 			if err != nil {
 				return nil, err
 			}
@@ -53,7 +53,7 @@ func (c *Cluster) openAllBuckets(ctx context.Context) (*allBuckets, error) {
 		}
 	}
 	var err error
-	b.host, err = c.newHost("bucket", nil, c.Log, func(o *exec.Options) { o.Stores = stores })
+	b.host, err = c.newHost("bucket", nil, c.Log, func(o *driver.Options) { o.Stores = stores })
 	return b, errors.Join(err, ctx.Err())
 }
 
@@ -61,7 +61,7 @@ func (c *Cluster) openAllBuckets(ctx context.Context) (*allBuckets, error) {
 const answerTries = 3
 
 // answers reports whether a store gives a definite answer, which it does only as the cluster's.
-func answers(ctx context.Context, name core.Store, s exec.ObjectStore) bool {
+func answers(ctx context.Context, name core.Store, s driver.ObjectStore) bool {
 	var definite bool
 	_ = retry.Policy{Tries: answerTries, Within: outageWithin}.Do(ctx, func(ctx context.Context) (bool, error) {
 		r, err := directStore(s).Do(ctx, core.Stat(core.Obj{Store: name, Key: keys.GenerationKey}), nil) // It need not be there.
@@ -74,7 +74,7 @@ func answers(ctx context.Context, name core.Store, s exec.ObjectStore) bool {
 // probeHome refuses a home that does not take writes, or that is another bucket under a second name:
 // its objects would pass for their own copies.
 func (b *allBuckets) probeHome(ctx context.Context) error {
-	probe := core.Obj{Store: b.c.Stores.Home(core.Standard), Key: s3store.ProbePrefix + strings.ToLower(rand.Text())}
+	probe := core.Obj{Store: b.c.Stores.Home(core.Standard), Key: store.ProbePrefix + strings.ToLower(rand.Text())}
 	if r := b.driver.Ensure(ctx, core.Create(probe, core.LiteralBody("x"), b.c.Dials.NotAfter(b.c.now()))); r.Outcome != core.OK && r.Outcome != core.Exists {
 		return b.driver.Explain(fmt.Errorf("%s takes no writes (%s), and is needed as the home of settled objects", b.c.named(probe.Store), r.Outcome))
 	}

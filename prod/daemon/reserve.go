@@ -9,7 +9,7 @@ import (
 	"nova/internal/wait"
 )
 
-// reservingBackend is an s3store.Backend that keeps room for the rewrite of its slots; see dirstore.Store.
+// reservingBackend is an store.Backend that keeps room for the rewrite of its slots; see dir.Store.
 type reservingBackend interface {
 	ReleaseRewritten(cluster string, firstAwaiting func(star string, epoch uint64) uint64)
 }

@@ -15,7 +15,7 @@ import (
 	copies "nova/core/mirror"
 	"nova/core/restore"
 	"nova/internal/remedy"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // RestoreOptions say what to restore, and what may be missing.
@@ -202,7 +202,7 @@ var (
 
 // isGone reports whether a bucket or its contents are absent. One that denies access may be intact.
 func isGone(err error) bool {
-	var wrong *s3store.WrongStore
+	var wrong *store.WrongStore
 	return errors.As(err, &wrong) && !wrong.Denied
 }
 

@@ -14,7 +14,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/human"
 	"nova/internal/remedy"
-	"nova/prod/daemon/internal/gate"
+	"nova/prod/gate"
 )
 
 // ErrAlive is wrapped by the error of a restore that has found running processes.

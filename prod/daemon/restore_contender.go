@@ -14,8 +14,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/wait"
-	"nova/prod/daemon/internal/gate"
-	"nova/prod/internal/start"
+	"nova/prod/gate"
+	"nova/prod/start"
 )
 
 // The kinds of a Contender's answers, which its id follows. The one that sorts last goes first.

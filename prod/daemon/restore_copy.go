@@ -13,10 +13,10 @@ import (
 	copies "nova/core/mirror"
 	"nova/core/restore"
 	"nova/internal/human"
-	"nova/prod/daemon/internal/dryrun"
-	"nova/prod/exec"
+	"nova/prod/driver"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/restore/dryrun"
+	"nova/prod/store"
 )
 
 // ErrTokensUndecided is wrapped by the refusal of a copy that has issued tokens. Nova must not choose for the operator:
@@ -25,11 +25,11 @@ var ErrTokensUndecided = errors.New("choose --issued-tokens keep or --issued-tok
 
 // source is what a restore has found out about its buckets.
 type source struct {
-	unused       bool           // the only one is a copy by nova backup copy that no restore has taken
-	state        *copies.State  // of that copy; nil: it is damaged
-	mayBeUpload  bool           // it needs the receipt of a move from a directory, unless the loss is accepted, as it is
-	lacksReceipt bool           // and it has none
-	store        *s3store.Store // that has shown the origin
+	unused       bool          // the only one is a copy by nova backup copy that no restore has taken
+	state        *copies.State // of that copy; nil: it is damaged
+	mayBeUpload  bool          // it needs the receipt of a move from a directory, unless the loss is accepted, as it is
+	lacksReceipt bool          // and it has none
+	store        *store.Store  // that has shown the origin
 }
 
 // traceOrigin finds out whether the buckets are a copy, and refuses one whose tokens need a choice. It writes nothing.
@@ -84,9 +84,9 @@ func unlessUnfit(err error) error {
 	return fmt.Errorf("%w: %w", errStoreUnavailable, err)
 }
 
-func (c *Cluster) standardStores() (all []*s3store.Store, _ error) {
+func (c *Cluster) standardStores() (all []*store.Store, _ error) {
 	for _, name := range c.Stores.ByClass[core.Standard] {
-		s, err := c.s3.Store(name, s3store.Bucket{Name: string(name)})
+		s, err := c.s3.Store(name, store.Bucket{Name: string(name)})
 		if err != nil {
 			return nil, err
 		}
@@ -120,7 +120,7 @@ func (r *Restored) countTokens(ctx context.Context, cl *Cluster, order restore.O
 	}
 	var dry dryrun.Host
 	defer dry.Close()
-	h, err := cl.newHost("restore", nil, cl.Log, func(o *exec.Options) {
+	h, err := cl.newHost("restore", nil, cl.Log, func(o *driver.Options) {
 		dry.Apply(o)
 		o.Interceptor = tokensOnly{&dry, unfinished}
 	})
@@ -159,7 +159,7 @@ func (r *Restored) countTokens(ctx context.Context, cl *Cluster, order restore.O
 // tokensOnly keeps only the claim and the tokens among a restore's rows, so that a large cluster needs no file.
 // It also hides some objects from listings.
 type tokensOnly struct {
-	exec.Interceptor
+	driver.Interceptor
 	hidden []string // sorted
 }
 

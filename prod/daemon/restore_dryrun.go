@@ -8,7 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/restore"
-	"nova/prod/daemon/internal/dryrun"
+	"nova/prod/restore/dryrun"
 )
 
 // inMemory runs the restore itself on temporary rows, up to its first backup. So it reports the losses

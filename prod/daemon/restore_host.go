@@ -12,7 +12,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/sizes"
 	"nova/prod/daemon/internal/scan"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 var errRestoreReconnected = errors.New("the metastore was restarted, replaced or cut off, and may have lost rows that were loaded")
@@ -23,7 +23,7 @@ func (c *Cluster) runRestore(ctx context.Context, step func(core.Turn, *core.Env
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var h *host
-	h, err = c.newHost("backup", nil, c.Log, func(o *exec.Options) {
+	h, err = c.newHost("backup", nil, c.Log, func(o *driver.Options) {
 		meta := &oneConnection{session: o.Meta, db: c.meta, stop: stop}
 		o.Meta, o.JoinedScans, o.ScanAt = meta, meta, meta.Rows
 		pauses := func(ctx context.Context, claim []core.Write) error { return c.restorePauses(ctx, h.driver, claim) }
@@ -46,14 +46,14 @@ func (c *Cluster) runRestore(ctx context.Context, step func(core.Turn, *core.Env
 
 // oneConnection sends requests only under the connection number of the first, and calls stop at another.
 type oneConnection struct {
-	session exec.Metastore
-	db      exec.Database
+	session driver.Metastore
+	db      driver.Database
 	stop    context.CancelCauseFunc
 	first   atomic.Uint64
 }
 
 func (o *oneConnection) checked(ctx context.Context) context.Context {
-	return exec.WithConnectionCheck(ctx, func(connection uint64) bool {
+	return driver.WithConnectionCheck(ctx, func(connection uint64) bool {
 		o.first.CompareAndSwap(0, connection)
 		same := connection == o.first.Load()
 		if !same {
@@ -82,7 +82,7 @@ func (o *oneConnection) Rows(ctx context.Context, rev int64, from, end string, l
 // beforePublishing does something before the transaction that writes the cluster's row, and so before any
 // process can start. If that fails, the machine tries again.
 type beforePublishing struct {
-	exec.Interceptor
+	driver.Interceptor
 	do  func(ctx context.Context, compares []core.Write) error
 	log *slog.Logger
 }

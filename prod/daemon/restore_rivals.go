@@ -13,8 +13,8 @@ import (
 	"nova/core/format"
 	"nova/internal/retry"
 	"nova/internal/wait"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // A restore that finishes an interrupted first start is itself a first start, and keeps the same rule: it writes
@@ -31,7 +31,7 @@ func (r *Restored) reserveUnfinished(ctx context.Context, c *Config, named bool)
 	if err != nil {
 		return func() {}, err
 	}
-	var stores []*s3store.Store
+	var stores []*store.Store
 	for _, b := range c.buckets() {
 		s, err := endpoint.Store(core.Store(b.Name), b)
 		if err != nil {
@@ -39,7 +39,7 @@ func (r *Restored) reserveUnfinished(ctx context.Context, c *Config, named bool)
 		}
 		stores = append(stores, s)
 	}
-	home, key := stores[0], r.Cluster.ID+"/"+s3store.ProbePrefix+strings.ToLower(rand.Text())
+	home, key := stores[0], r.Cluster.ID+"/"+store.ProbePrefix+strings.ToLower(rand.Text())
 	release = func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outageWithin) // Also after a signal.
 		defer cancel()
@@ -48,7 +48,7 @@ func (r *Restored) reserveUnfinished(ctx context.Context, c *Config, named bool)
 	}
 	err = retry.Policy{Tries: answerTries, Within: outageWithin}.Do(ctx, func(ctx context.Context) (bool, error) {
 		create := core.Create(core.Obj{Store: home.Name(), Key: key}, core.LiteralBody("x"), c.Dials.NotAfter(WallClock()))
-		reply, err := home.Do(ctx, create, &exec.Body{N: 1, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("x")) }})
+		reply, err := home.Do(ctx, create, &driver.Body{N: 1, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("x")) }})
 		if reply.Outcome == core.Exists {
 			err = nil
 		}
@@ -62,7 +62,7 @@ func (r *Restored) reserveUnfinished(ctx context.Context, c *Config, named bool)
 
 // awaitAlone waits for the other first starts in the first store to withdraw. Those that do not were killed, and
 // it withdraws them. One that was only stalled then finds its object gone, and does not serve.
-func awaitAlone(ctx context.Context, stores []*s3store.Store, own format.Cluster, named bool) error {
+func awaitAlone(ctx context.Context, stores []*store.Store, own format.Cluster, named bool) error {
 	for check := 0; ; check++ {
 		rivals, err := bareRivals(ctx, stores, own, named)
 		switch {
@@ -88,7 +88,7 @@ func awaitAlone(ctx context.Context, stores []*s3store.Store, own format.Cluster
 
 // bareRivals returns the other clusters in the first store. It fails if one has more than its object, or if the
 // own one is being withdrawn.
-func bareRivals(ctx context.Context, stores []*s3store.Store, own format.Cluster, named bool) (rivals []format.Cluster, _ error) {
+func bareRivals(ctx context.Context, stores []*store.Store, own format.Cluster, named bool) (rivals []format.Cluster, _ error) {
 	all, err := stores[0].Clusters(ctx)
 	if err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // A cluster loses its metastore. Restores then fail, are interrupted and overtake each other, and the new
@@ -80,7 +80,7 @@ func newRestoreSeed(c *steptest.Case) *restoreSeed {
 	c.Latency, dials.Shards = time.Millisecond, 1
 	s.config = Config{
 		Meta: memstores.NewTable(&dials, call), Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
-		S3:      s3store.Config{Backend: &memstores.Directory{Name: "std", Call: call, Objects: map[string]string{}}},
+		S3:      store.Config{Backend: &memstores.Directory{Name: "std", Call: call, Objects: map[string]string{}}},
 		Buckets: [core.Classes][]string{{"std"}, {"std"}},
 	}
 	_, err := Init(c.Context(), s.config, InitOptions{Name: "test"})

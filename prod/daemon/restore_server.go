@@ -10,8 +10,8 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/internal/start"
-	"nova/prod/s3store"
+	"nova/prod/start"
+	"nova/prod/store"
 )
 
 // A restore ends the server that runs the cluster. So the restore of a new server first checks all that Init, Open
@@ -60,12 +60,12 @@ func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Cluster, o 
 	c = c.without(slices.Concat(o.Lost, o.Retired))
 	ctx, cancel := context.WithTimeout(ctx, max(admitWithin, admitRequests*cl.s3.Latency()))
 	defer cancel()
-	return together(c.buckets(), func(b s3store.Bucket) (err error) {
+	return together(c.buckets(), func(b store.Bucket) (err error) {
 		endpoint, isNew := cl.s3, cl.objects[core.Store(b.Name)] == nil
 		if isNew { // It does not have the cluster's object yet.
 			config := c.S3
 			config.SinglePut = c.Dials.PartCount == 1
-			if endpoint, err = s3store.Connect(config); err != nil {
+			if endpoint, err = store.Connect(config); err != nil {
 				return err
 			}
 			defer endpoint.Close()
@@ -78,7 +78,7 @@ func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Cluster, o 
 			return err
 		}
 		_, err = s.Probe(ctx)
-		if errors.Is(err, s3store.ErrUploads) { // The server does without them, if its dials allow that.
+		if errors.Is(err, store.ErrUploads) { // The server does without them, if its dials allow that.
 			return UseSinglePuts(new(c.Dials))
 		} else if err != nil && !isUnfit(err) {
 			return fmt.Errorf("%w: %w", errStoreUnavailable, err)
@@ -92,7 +92,7 @@ func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Cluster, o 
 func (r *Restored) checkLostAreLeftOut(ctx context.Context, c *Config, cl *Cluster, o *RestoreOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, admitWithin)
 	defer cancel()
-	return together(c.buckets(), func(b s3store.Bucket) error {
+	return together(c.buckets(), func(b store.Bucket) error {
 		if !slices.Contains(o.Lost, core.Store(b.Name)) {
 			return nil
 		}

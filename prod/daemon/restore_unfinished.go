@@ -10,7 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // openUnfinished opens a cluster whose creation was interrupted before its first backup, and makes up the manifest
@@ -23,13 +23,13 @@ func (r *Restored) openUnfinished(ctx context.Context, c Config, o *RestoreOptio
 	if err != nil {
 		return nil, err
 	}
-	endpoint, err := s3store.Connect(c.S3)
+	endpoint, err := store.Connect(c.S3)
 	if err != nil {
 		return nil, err
 	}
 	defer endpoint.Close()
 	m := format.Membership{Cluster: cluster, Agreement: format.AgreementOf(&c.Dials), Upgrade: format.Upgrade{To: format.Newest()}}
-	var stores []*s3store.Store
+	var stores []*store.Store
 	for _, b := range c.buckets() {
 		s, err := endpoint.Store(core.Store(b.Name), b)
 		if err != nil {
@@ -64,7 +64,7 @@ func (r *Restored) openUnfinished(ctx context.Context, c Config, o *RestoreOptio
 
 // wasUsed reports whether a bucket has more of a cluster than Init, a question and a restore write before the first
 // manifest. The store is of no cluster, so its keys begin with the id.
-func wasUsed(ctx context.Context, s *s3store.Store, id string) (bool, error) {
+func wasUsed(ctx context.Context, s *store.Store, id string) (bool, error) {
 	page, err := s.Do(ctx, core.List(s.Name(), id+"/", "", 1000), nil)
 	if page.Outcome != core.OK || page.More {
 		return true, err
@@ -74,7 +74,7 @@ func wasUsed(ctx context.Context, s *s3store.Store, id string) (bool, error) {
 		isIn := func(prefixes ...string) bool {
 			return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(key, p) })
 		}
-		if isIn(keys.GenerationsPrefix, keys.AnswersPrefix, s3store.ProbePrefix) {
+		if isIn(keys.GenerationsPrefix, keys.AnswersPrefix, store.ProbePrefix) {
 			continue
 		} else if !isIn(identityKey, keys.LogsPrefix, keys.PartsPrefix) {
 			return true, nil

@@ -11,7 +11,7 @@ import (
 	"nova/core/format"
 	copies "nova/core/mirror"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // localStore is the name of a directory's store.
@@ -36,7 +36,7 @@ func (from *source) checkUploaded(ctx context.Context, cl *Cluster, renamed map[
 	if o.ReplaceSetBack { // Any other restore needs an empty metastore.
 		r.Progress = cl.readProgress
 	}
-	s, err := cl.s3.Store(name, s3store.Bucket{Name: string(name)})
+	s, err := cl.s3.Store(name, store.Bucket{Name: string(name)})
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (from *source) checkUploaded(ctx context.Context, cl *Cluster, renamed map[
 
 // misnamed says how to give a store, whose bucket holds a cluster that does not know the store's name.
 func (c *Cluster) misnamed(m format.Membership, given core.Store, bucket string) error {
-	store, err := c.s3.Store(given, s3store.Bucket{Name: string(given)})
+	store, err := c.s3.Store(given, store.Bucket{Name: string(given)})
 	switch {
 	case err != nil:
 		return err
@@ -66,7 +66,7 @@ func (c *Cluster) misnamed(m format.Membership, given core.Store, bucket string)
 	return fmt.Errorf("%s knows its bucket by the name %s: give it as %[2]s=%s", m.Cluster, m.Home(), store.Place())
 }
 
-func checkCopy(cl *Cluster, s *s3store.Store, began core.Ms, o *RestoreOptions) error {
+func checkCopy(cl *Cluster, s *store.Store, began core.Ms, o *RestoreOptions) error {
 	at := time.UnixMilli(int64(began)).UTC().Format(time.RFC3339)
 	switch {
 	case began == 0 && o.AcceptLoss:
@@ -85,7 +85,7 @@ func (c *Cluster) markBegunInBucket(ctx context.Context) error {
 	if c.identity.Home() != localStore || c.s3.Backend() != nil {
 		return nil
 	}
-	home, err := c.s3.Store(localStore, s3store.Bucket{Name: localStore})
+	home, err := c.s3.Store(localStore, store.Bucket{Name: localStore})
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (c *Cluster) markBegunInBucket(ctx context.Context) error {
 // named calls a store "bucket NAME", or "directory DIR", for messages.
 func (c *Cluster) named(store core.Store) string { return nameIn(c.s3, string(store)) }
 
-func nameIn(e *s3store.Endpoint, bucket string) string {
+func nameIn(e *store.Endpoint, bucket string) string {
 	if local := e.Backend(); local != nil {
 		_, dir := local.Location()
 		return "directory " + dir

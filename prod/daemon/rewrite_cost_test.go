@@ -13,16 +13,16 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/testkit/tier"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // readCounter counts the GETs of a store.
 type readCounter struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	gets *atomic.Int64
 }
 
-func (s readCounter) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+func (s readCounter) Do(ctx context.Context, op core.Op, body *driver.Body) (core.Reply, error) {
 	if op.Kind == core.KReadRange || op.Kind == core.KReadTail {
 		s.gets.Add(1)
 	}

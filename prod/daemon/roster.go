@@ -10,8 +10,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/exec"
-	"nova/prod/internal/roster"
+	"nova/prod/driver"
+	"nova/prod/roster"
 )
 
 // NewRoster prepares the part of a process in the roster of its cluster, for package wiring. peers
@@ -59,7 +59,7 @@ func (p bucketProbe) Failing(ctx context.Context, write bool) (failing []string)
 }
 
 func (p bucketProbe) Suspect() bool {
-	return slices.ContainsFunc(p.c.incidents.Away(), func(what string) bool { return what != exec.MetastoreAnswers && what != exec.MetastoreSpace })
+	return slices.ContainsFunc(p.c.incidents.Away(), func(what string) bool { return what != driver.MetastoreAnswers && what != driver.MetastoreSpace })
 }
 
 func (p bucketProbe) Unchecked() bool { return p.c.gate != nil && p.c.gate.Err() != nil }

@@ -11,7 +11,7 @@ import (
 
 	"nova/core"
 	"nova/core/plan"
-	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/auditlog"
 )
 
 // RewritesOfLastDay sums the rewrites of all auditors, also of those that have ended.

@@ -13,8 +13,8 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/sizes"
-	"nova/prod/daemon/internal/verify"
-	"nova/prod/exec"
+	"nova/prod/admin/verify"
+	"nova/prod/driver"
 )
 
 // ScrubOptions says what Scrub reads, and how.
@@ -103,7 +103,7 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 	}
 	state.Scope = scope
 	budgets := verify.NewBudgets(o.BytesPerSecond, c.storeNames())
-	h, err := c.newHost("scrub", nil, c.Log, func(x *exec.Options) {
+	h, err := c.newHost("scrub", nil, c.Log, func(x *driver.Options) {
 		x.OnNote, x.Bytes, x.Requests = nil, budgets.Bytes, budgets.Requests
 		x.Stores = c.uncachedStores()
 	})

@@ -11,17 +11,17 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // partReads counts the reads of backups' parts, each of which takes a moment.
 type partReads struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	mu             sync.Mutex
 	all, now, most int
 }
 
-func (p *partReads) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+func (p *partReads) Do(ctx context.Context, op core.Op, body *driver.Body) (core.Reply, error) {
 	if op.Kind == core.KReadTail && strings.HasPrefix(op.Key, keys.PartsPrefix) {
 		p.mu.Lock()
 		p.all, p.now, p.most = p.all+1, p.now+1, max(p.most, p.now+1)

@@ -20,17 +20,17 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/backlog"
 	"nova/internal/testkit/tier"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // slottedCluster is a read-only metastore and store. Each record has a ref, and shares its slot with
 // those of neighbouring streams.
 type slottedCluster struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	rows, slots map[string]string
 	sorted      []string // keys of rows
 	getTakes    time.Duration
-	front       exec.ObjectStore // what the cluster opens instead of the store; may be nil
+	front       driver.ObjectStore // what the cluster opens instead of the store; may be nil
 
 	mu                 sync.Mutex
 	reads              map[string]int // by first key, of rows and of slots
@@ -79,7 +79,7 @@ func (c *slottedCluster) addSlot(firstStream, streams int, record uint64) {
 func (c *slottedCluster) scrub(t *testing.T, o ScrubOptions, state *Scrubbed) error {
 	cluster := &Cluster{
 		Dials: core.SpecDials(), Log: slog.New(slog.DiscardHandler),
-		meta: c, objects: map[core.Store]exec.ObjectStore{vastStore: c},
+		meta: c, objects: map[core.Store]driver.ObjectStore{vastStore: c},
 	}
 	if c.front != nil {
 		cluster.objects[vastStore] = c.front
@@ -130,7 +130,7 @@ func (c *slottedCluster) get(key string) core.Reply {
 }
 
 // Do reads a range, or a tail, which is longer than any of the slots.
-func (c *slottedCluster) Do(_ context.Context, op core.Op, _ *exec.Body) (core.Reply, error) {
+func (c *slottedCluster) Do(_ context.Context, op core.Op, _ *driver.Body) (core.Reply, error) {
 	reply := c.get(op.Key)
 	if op.Kind == core.KReadRange && reply.Outcome == core.OK {
 		reply.Val = reply.Val[op.Off : op.Off+op.Len]
@@ -143,12 +143,12 @@ func (c *slottedCluster) Open(_ context.Context, key string, off, n int64) (io.R
 	return io.NopCloser(io.NewSectionReader(strings.NewReader(reply.Val), off, n)), reply, nil
 }
 
-func (c *slottedCluster) Session(core.Ms, *slog.Logger) (exec.Session, error) {
+func (c *slottedCluster) Session(core.Ms, *slog.Logger) (driver.Session, error) {
 	return slottedSession{c: c}, nil
 }
 
 type slottedSession struct {
-	exec.Session
+	driver.Session
 	c *slottedCluster
 }
 

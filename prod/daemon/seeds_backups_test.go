@@ -17,7 +17,7 @@ import (
 	"nova/core/restore"
 	"nova/core/serve"
 	"nova/internal/testkit/steptest"
-	"nova/prod/internal/start"
+	"nova/prod/start"
 )
 
 // Backups and buckets are damaged, and the metastore is lost, rolled back or well. Checks find the damage. A restore

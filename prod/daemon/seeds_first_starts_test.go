@@ -15,7 +15,7 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/wait"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Servers with --take-over start on one empty bucket, each with its own metastore. Their requests are delayed, and
@@ -99,7 +99,7 @@ func (s *firstStarts) configOf(server *firstServer) Config {
 	dials.Shards = 1
 	return Config{
 		Meta: memstores.NewTable(&dials, call), Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
-		S3:      s3store.Config{Backend: &memstores.Directory{Name: "std", Call: call, Objects: s.objects}},
+		S3:      store.Config{Backend: &memstores.Directory{Name: "std", Call: call, Objects: s.objects}},
 		Buckets: [core.Classes][]string{{"std"}, {"std"}},
 	}
 }
@@ -141,7 +141,7 @@ func (s *firstStarts) noteServed(server *firstServer, id string) {
 
 func (s *firstStarts) checkLeftovers() {
 	for key := range s.objects {
-		if strings.Contains(key, s3store.ProbePrefix) && !s.killed && !s.stalled {
+		if strings.Contains(key, store.ProbePrefix) && !s.killed && !s.stalled {
 			s.Error("a start must release its reservation")
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // A cluster's creation is interrupted. Then it is opened, extended and restored with right and wrong configurations.
@@ -263,7 +263,7 @@ func (s *clusterSeed) restoreUnfinished() {
 func (s *clusterSeed) restoreElsewhere() {
 	bucket, origin := s.config.S3, oneOf(s, "origin", "upload", "copy", "damaged copy", "begun there")
 	bucket.Renamed = map[string]string{localStore: "spare"}
-	s.config.Buckets, s.config.S3 = [core.Classes][]string{{localStore}, {localStore}}, s3store.Config{Backend: s.buckets[localStore]}
+	s.config.Buckets, s.config.S3 = [core.Classes][]string{{localStore}, {localStore}}, store.Config{Backend: s.buckets[localStore]}
 	if origin == "begun there" {
 		s.config.S3, s.buckets[localStore] = bucket, s.buckets["spare"]
 	}
@@ -296,8 +296,8 @@ func (s *clusterSeed) restoreElsewhere() {
 	}
 }
 
-func (s *clusterSeed) copyTo(bucket s3store.Config, damagesState bool) {
-	open := func(c s3store.Config) *s3store.Store {
+func (s *clusterSeed) copyTo(bucket store.Config, damagesState bool) {
+	open := func(c store.Config) *store.Store {
 		c.Cluster, c.Log = s.membership().Cluster, s.config.Log
 		store, err := mirror.Connect(c, localStore)
 		s.must(err)

@@ -18,7 +18,7 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/wait"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // clusterSeed is a small cluster on which one command runs at a time, and what its clients were told.
@@ -94,9 +94,9 @@ func newClusterSeed(c *steptest.Case, layouts ...string) *clusterSeed {
 	for class, letters := range strings.Split(layout, "/") {
 		s.config.Buckets[class] = strings.Split(letters, "")
 	}
-	s.config.S3 = s3store.Config{Cloud: &seedCloud{buckets: s.buckets}, Dial: dialDate}
+	s.config.S3 = store.Config{Cloud: &seedCloud{buckets: s.buckets}, Dial: dialDate}
 	if layout == "a/a" {
-		s.config.S3 = s3store.Config{Backend: s.buckets["a"]}
+		s.config.S3 = store.Config{Backend: s.buckets["a"]}
 	}
 	s.useEmptyMetastore()
 	return s

@@ -13,11 +13,11 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/provider"
 	"nova/internal/testkit/steptest"
-	"nova/prod/exec"
-	"nova/prod/internal/usage"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
+	"nova/prod/store/provider"
+	"nova/prod/usage"
 )
 
 // Administrators change a bucket under a running cluster. Within the hour its reports have all that the next start
@@ -154,7 +154,7 @@ func (s *settingsSeed) watch() (stop func()) {
 	c, err := openBuckets(ctx, s.config, s.membership().Cluster)
 	s.must(err)
 	s.watched, c.unprobed = c, false
-	s.must(c.admitStore(ctx, directStore(c.objects["a"]).(*s3store.Store)))
+	s.must(c.admitStore(ctx, directStore(c.objects["a"]).(*store.Store)))
 	var running sync.WaitGroup
 	running.Go(func() { c.watchBucket(ctx, "a") })
 	stop = sync.OnceFunc(func() { cancel(); running.Wait(); c.Close() })
@@ -186,7 +186,7 @@ func (s *settingsSeed) administer() {
 const reportTakes = 3 * time.Second
 
 // unmeasured is a table without a history.
-type unmeasured struct{ exec.Database }
+type unmeasured struct{ driver.Database }
 
 func (unmeasured) History(context.Context, int64) (oldest, newest int64, _ error) { return 1, 1, nil }
 
@@ -221,7 +221,7 @@ func (s *settingsSeed) checkReports() {
 
 // checkedTable is a database that finds problems of its own.
 type checkedTable struct {
-	exec.Database
+	driver.Database
 	problem, note atomic.Bool
 }
 

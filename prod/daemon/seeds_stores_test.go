@@ -16,10 +16,10 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/provider"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/prod/exec"
+	"nova/prod/driver"
+	"nova/prod/store/provider"
 )
 
 // seedCloud is several buckets in maps.
@@ -137,7 +137,7 @@ type tableSession struct {
 	leased map[string]string
 }
 
-func (t leasingTable) Session(ttl core.Ms, _ *slog.Logger) (exec.Session, error) {
+func (t leasingTable) Session(ttl core.Ms, _ *slog.Logger) (driver.Session, error) {
 	if fault := t.seed.faultOf("meta session"); fault != "" && fault != stall { // It waits for no answer.
 		return nil, steptest.ErrFault
 	}

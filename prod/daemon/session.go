@@ -14,10 +14,10 @@ import (
 	"nova/core/plan"
 	"nova/core/serve"
 	"nova/core/transcript"
-	"nova/prod/daemon/internal/readahead"
-	"nova/prod/daemon/internal/scattered"
-	"nova/prod/exec"
+	"nova/prod/driver"
 	"nova/prod/internal/waits"
+	"nova/prod/star/readahead"
+	"nova/prod/star/scattered"
 )
 
 // Session runs the verbs of a stream's life and reads streams, one call at a time
@@ -55,7 +55,7 @@ func (c *Cluster) newSession(tally *Tally, now func() core.Ms) (*Session, error)
 	cache := readahead.NewCache(memory.ReadCache, time.Duration(c.Dials.FooterLife)*time.Millisecond)
 	s.reader = &readahead.Reader{Memory: memory.Reads, Cache: cache, Plan: s.planRead, Fetch: s.fetchExtents}
 	var err error
-	if s.host, err = c.newHost("session", tally, c.Log, func(o *exec.Options) {
+	if s.host, err = c.newHost("session", tally, c.Log, func(o *driver.Options) {
 		o.Sinks, o.Stores, o.Widths.Fetches = s.sinks, cache.Stores(o.Stores), readConnections(memory)
 		o.Now, o.FetchWaits = now, memory.meters.Of(waits.StoreConnections)
 		o.Widths.Gets = 2 // When etcd is slow, more reads share a request.
@@ -239,7 +239,7 @@ func (s *Session) Get(ctx context.Context, ks ...string) ([]core.Row, error) {
 	// The reads of one turn share a request to etcd.
 	replies := make([]core.Reply, len(ks))
 	var reads core.Group[core.Call]
-	if err := s.host.driver.Run(ctx, exec.StepFunc(func(t core.Turn) bool {
+	if err := s.host.driver.Run(ctx, driver.StepFunc(func(t core.Turn) bool {
 		return reads.Run(t, len(ks), core.TxnOps, func(i int, c *core.Call, t core.Turn) bool {
 			r, answered := c.Await(t, core.Get(ks[i]))
 			if answered {

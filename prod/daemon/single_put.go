@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"nova/core"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // UseSinglePuts sets dials so that every object is written in one request.
@@ -20,7 +20,7 @@ func UseSinglePuts(d *core.Dials) error {
 // avoidUploads turns to single PUTs if that is all that a store's refusal asks for, and returns any
 // other error as it is. No machine may have begun: they plan their parts by the dials.
 func (c *Cluster) avoidUploads(refusal error) error {
-	if !errors.Is(refusal, s3store.ErrUploads) {
+	if !errors.Is(refusal, store.ErrUploads) {
 		return refusal
 	}
 	if err := UseSinglePuts(&c.Dials); err != nil {

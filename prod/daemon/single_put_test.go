@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"nova/internal/testkit/memstores"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Spec R9, G12.
@@ -34,7 +34,7 @@ func TestAStoreWithoutMultipartUploadsNeedsNoFlag(t *testing.T) {
 			t.Errorf("an object may have %d parts", c.Dials.PartCount)
 		}
 		config.Dials.OutputCap = 2 << 30
-		if _, err := Open(t.Context(), config); !errors.Is(err, s3store.ErrUploads) {
+		if _, err := Open(t.Context(), config); !errors.Is(err, store.ErrUploads) {
 			t.Errorf("objects that are too large for one request: %v", err)
 		}
 	})

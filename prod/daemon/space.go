@@ -10,8 +10,8 @@ import (
 	"nova/core/format"
 	"nova/core/serve"
 	"nova/core/transcript"
-	"nova/prod/exec"
-	"nova/prod/internal/pressure"
+	"nova/prod/driver"
+	"nova/prod/pressure"
 )
 
 // Space is how full etcd was a second ago, and whether it refuses puts. It is zero for a cluster
@@ -21,7 +21,7 @@ func (c *Cluster) Space() (_ core.Space, full bool) { return c.pressure.Space(),
 // watchSpace samples etcd's size, and the memory of an embedded one, until the cluster is closed.
 func (c *Cluster) watchSpace(quota int64, heap func() int64) {
 	var source pressure.Source
-	if meta, ok := c.meta.(exec.MeasuredDatabase); ok {
+	if meta, ok := c.meta.(driver.MeasuredDatabase); ok {
 		source = meta.Space
 	}
 	c.background.Go(func() { c.pressure.Run(c.life, source, quota, c.Log) })

@@ -15,10 +15,10 @@ import (
 	"nova/core/plan"
 	"nova/core/serve"
 	"nova/core/transcript"
-	"nova/prod/daemon/internal/ingest"
-	"nova/prod/daemon/internal/tails"
-	"nova/prod/exec"
+	"nova/prod/driver"
 	"nova/prod/internal/waits"
+	"nova/prod/star/ingest"
+	"nova/prod/star/tails"
 )
 
 // StarConfig says what star to run.
@@ -38,7 +38,7 @@ type Star struct {
 	log        *slog.Logger
 	batch      *Batcher
 	recent     *ingest.Recent
-	queue      *exec.Queue
+	queue      *driver.Queue
 	retryAfter time.Duration
 	replicas   *replication
 
@@ -88,7 +88,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	s.batch.SlowDownWhile(func() bool { return c.s3.Disk().IsTight() })
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
 	var err error
-	s.host, err = c.newHostWithTTL(c.starLease(), cfg.ID, cfg.Tally, log, func(o *exec.Options) {
+	s.host, err = c.newHostWithTTL(c.starLease(), cfg.ID, cfg.Tally, log, func(o *driver.Options) {
 		o.Blobs, o.Joins = s.batch.Blobs(), serve.IsExpiry
 		if c.gate != nil {
 			o.Interceptor = c.gate.ForStar()

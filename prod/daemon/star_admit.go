@@ -1,6 +1,6 @@
 package daemon
 
-import "nova/prod/internal/tenant"
+import "nova/prod/access/tenant"
 
 // Overloaded reports whether many appends wait, and have waited for long.
 func (s *Star) Overloaded() bool { return s.batch.Overloaded() }

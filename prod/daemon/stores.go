@@ -13,9 +13,9 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/remedy"
-	"nova/prod/exec"
+	"nova/prod/driver"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // openStores opens every bucket of the cluster. A store that answers wrongly keeps the process
@@ -31,7 +31,7 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 	}
 	from.S3.SinglePut = c.Dials.PartCount == 1
 	from.S3.Cluster, from.S3.Log = c.identity.Cluster, c.Log
-	if c.s3, err = s3store.Connect(from.S3); err != nil {
+	if c.s3, err = store.Connect(from.S3); err != nil {
 		return err
 	}
 	if err := c.connectCaches(from); err != nil {
@@ -49,7 +49,7 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 		}
 	}
 	buckets := from.buckets()
-	stores, errs := make([]*s3store.Store, len(buckets)), make([]error, len(buckets))
+	stores, errs := make([]*store.Store, len(buckets)), make([]error, len(buckets))
 	for i, b := range buckets {
 		var err error
 		if stores[i], err = c.s3.Store(core.Store(b.Name), b); err != nil {
@@ -85,13 +85,13 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 }
 
 // buckets is every bucket once, in order. Each is the store of its own name.
-func (c *Config) buckets() []s3store.Bucket {
-	var all []s3store.Bucket
+func (c *Config) buckets() []store.Bucket {
+	var all []store.Bucket
 	for class, names := range c.Buckets {
 		for _, name := range names {
-			if !slices.ContainsFunc(all, func(b s3store.Bucket) bool { return b.Name == name }) {
-				directory := c.Directory || s3store.NamesDirectory(name)
-				all = append(all, s3store.Bucket{Name: name, Express: directory && core.Class(class) == core.Express})
+			if !slices.ContainsFunc(all, func(b store.Bucket) bool { return b.Name == name }) {
+				directory := c.Directory || store.NamesDirectory(name)
+				all = append(all, store.Bucket{Name: name, Express: directory && core.Class(class) == core.Express})
 			}
 		}
 	}
@@ -101,7 +101,7 @@ func (c *Config) buckets() []s3store.Bucket {
 // checkClasses refuses a directory bucket in the standard class.
 func (c *Config) checkClasses() error {
 	for _, name := range c.Buckets[core.Standard] {
-		if s3store.NamesDirectory(name) {
+		if store.NamesDirectory(name) {
 			return fmt.Errorf("%s is a directory bucket, which cannot list the change log in order: give it as --express-bucket, and a general purpose bucket as --bucket", name)
 		}
 	}
@@ -109,7 +109,7 @@ func (c *Config) checkClasses() error {
 }
 
 // checkStores refuses stores that etcd does not count among the cluster's.
-func (c *Cluster) checkStores(ctx context.Context, stores []*s3store.Store) error {
+func (c *Cluster) checkStores(ctx context.Context, stores []*store.Store) error {
 	if c.identity.ID == "" {
 		return noClusterError(ctx, stores)
 	}
@@ -122,7 +122,7 @@ func (c *Cluster) checkStores(ctx context.Context, stores []*s3store.Store) erro
 }
 
 // noClusterError says that there is no cluster in etcd, and names those in the buckets.
-func noClusterError(ctx context.Context, stores []*s3store.Store) error {
+func noClusterError(ctx context.Context, stores []*store.Store) error {
 	var failed error
 	for _, s := range stores {
 		others, err := s.Clusters(ctx)
@@ -137,7 +137,7 @@ func noClusterError(ctx context.Context, stores []*s3store.Store) error {
 var errNoCluster = remedy.MakeCluster.Errorf("the metastore holds no cluster")
 
 // strangerError says that a bucket is none of the cluster's, and whose it is.
-func (c *Cluster) strangerError(ctx context.Context, s *s3store.Store) error {
+func (c *Cluster) strangerError(ctx context.Context, s *store.Store) error {
 	others, _ := s.Clusters(ctx) // if it does not answer, the bucket is refused all the same
 	others = slices.DeleteFunc(others, func(o format.Cluster) bool { return o == c.identity.Cluster })
 	if len(others) == 0 {
@@ -147,7 +147,7 @@ func (c *Cluster) strangerError(ctx context.Context, s *s3store.Store) error {
 }
 
 // admitStore asks a store whose it is, whether it is a copy, and what it can do.
-func (c *Cluster) admitStore(ctx context.Context, s *s3store.Store) error {
+func (c *Cluster) admitStore(ctx context.Context, s *store.Store) error {
 	within := max(admitWithin, admitRequests*c.s3.Latency())
 	asking, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -163,7 +163,7 @@ func (c *Cluster) admitStore(ctx context.Context, s *s3store.Store) error {
 	probing, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	_, err := s.Probe(probing)
-	endsStart := isUnfit(err) && !errors.Is(err, s3store.ErrUploads)
+	endsStart := isUnfit(err) && !errors.Is(err, store.ErrUploads)
 	if unchecked != nil && !endsStart {
 		return unchecked
 	}
@@ -173,7 +173,7 @@ func (c *Cluster) admitStore(ctx context.Context, s *s3store.Store) error {
 // isUnfit reports whether a store was refused for what it is. Any other error says that
 // it did not answer, and may do so later.
 func isUnfit(err error) bool {
-	return errors.As(err, new(*s3store.WrongStore)) || errors.Is(err, s3store.ErrAbility) || errors.Is(err, mirror.ErrIncomplete)
+	return errors.As(err, new(*store.WrongStore)) || errors.Is(err, store.ErrAbility) || errors.Is(err, mirror.ErrIncomplete)
 }
 
 const (
@@ -189,24 +189,24 @@ const (
 // lateStore is a store that was away when the process started. Until it was reached, and
 // found to be the cluster's and able, it is down: every answer is Unknown.
 type lateStore struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	reached *atomic.Bool
 }
 
 var errNotReached = errors.New("the store has not been reached since the start of the process")
 
 // BehindCaches is the store itself.
-func (a *lateStore) BehindCaches() exec.ObjectStore { return a.ObjectStore }
+func (a *lateStore) BehindCaches() driver.ObjectStore { return a.ObjectStore }
 
-// Do performs one operation; see exec.ObjectStore.
-func (a *lateStore) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+// Do performs one operation; see driver.ObjectStore.
+func (a *lateStore) Do(ctx context.Context, op core.Op, body *driver.Body) (core.Reply, error) {
 	if !a.reached.Load() {
 		return core.Reply{Outcome: core.Unknown}, errNotReached
 	}
 	return a.ObjectStore.Do(ctx, op, body)
 }
 
-// Delete removes objects; see exec.ObjectStore.
+// Delete removes objects; see driver.ObjectStore.
 func (a *lateStore) Delete(ctx context.Context, keys []string) ([]core.Reply, error) {
 	if a.reached.Load() {
 		return a.ObjectStore.Delete(ctx, keys)
@@ -218,7 +218,7 @@ func (a *lateStore) Delete(ctx context.Context, keys []string) ([]core.Reply, er
 	return replies, errNotReached
 }
 
-// Open begins to read an object; see exec.ObjectStore.
+// Open begins to read an object; see driver.ObjectStore.
 func (a *lateStore) Open(ctx context.Context, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
 	if !a.reached.Load() {
 		return nil, core.Reply{Outcome: core.Unknown}, errNotReached
@@ -227,7 +227,7 @@ func (a *lateStore) Open(ctx context.Context, key string, off, n int64) (io.Read
 }
 
 // awaitStore tries to admit a store until it is here, or the cluster is closed.
-func (c *Cluster) awaitStore(a *lateStore, s *s3store.Store, why error) {
+func (c *Cluster) awaitStore(a *lateStore, s *store.Store, why error) {
 	log := c.Log.With("store", string(s.Name()))
 	log.Warn("a store does not answer: the process starts without it", "err", why)
 	for said := false; ; {

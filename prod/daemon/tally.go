@@ -5,7 +5,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/daemon/internal/auditlog"
+	"nova/prod/auditlog"
 )
 
 // Tally counts the notes of a process's machines, and measures how long things take. Many goroutines may use it at the same time.

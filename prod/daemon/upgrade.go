@@ -13,7 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/wait"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // UpgradeOptions say how to upgrade.
@@ -33,7 +33,7 @@ type upgrade struct {
 	UpgradeOptions
 	*Cluster
 	session *Session
-	buckets []*s3store.Store // all of the cluster's, also those that the flags leave out
+	buckets []*store.Store // all of the cluster's, also those that the flags leave out
 }
 
 // Upgrade takes a cluster to the newest format while none of its processes runs. It changes nothing until the
@@ -62,7 +62,7 @@ func Upgrade(ctx context.Context, c Config, o UpgradeOptions) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, u.session.Close(ctx)) }()
-	endpoint, err := s3store.Connect(c.S3)
+	endpoint, err := store.Connect(c.S3)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"nova/prod/internal/usage"
+	"nova/prod/usage"
 )
 
 // ReportUsage publishes etcd's growth and this process's S3 requests for nova status, until the
@@ -43,7 +43,7 @@ func (c *Cluster) ReportUsage() {
 }
 
 // BasinUsage returns what counts this process's clients, and knows the usage of every basin: the
-// Usage of a front.Config. Other processes learn the counts through ReportUsage.
+// Usage of a api.Config. Other processes learn the counts through ReportUsage.
 func (c *Cluster) BasinUsage() *usage.Basins {
 	c.basinOnce.Do(func() {
 		measure := usage.Measurer(c)

@@ -11,17 +11,17 @@ import (
 
 	"nova/core"
 	"nova/core/law"
-	"nova/prod/daemon/internal/verify"
-	"nova/prod/exec"
+	"nova/prod/admin/verify"
+	"nova/prod/driver"
 )
 
 // countedStore counts the requests to a store.
 type countedStore struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	requests *atomic.Int64
 }
 
-func (s countedStore) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+func (s countedStore) Do(ctx context.Context, op core.Op, body *driver.Body) (core.Reply, error) {
 	s.requests.Add(1)
 	return s.ObjectStore.Do(ctx, op, body)
 }

@@ -24,8 +24,8 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/internal/testkit/tier"
-	"nova/prod/etcdmeta"
-	"nova/prod/exec"
+	"nova/prod/driver"
+	"nova/prod/meta/etcd"
 )
 
 // differ says how two verdicts differ, but for how long they took.
@@ -178,11 +178,11 @@ func (m vastMeta) Get(_ context.Context, key string, opts ...clientv3.OpOption) 
 
 // vastObjectStore is its store: it only lists and reads.
 type vastObjectStore struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	v *vast
 }
 
-func (s vastObjectStore) Do(_ context.Context, op core.Op, _ *exec.Body) (core.Reply, error) {
+func (s vastObjectStore) Do(_ context.Context, op core.Op, _ *driver.Body) (core.Reply, error) {
 	switch op.Kind {
 	case core.KList:
 		s.v.lists.Add(1)
@@ -231,7 +231,7 @@ func (v *vast) tailOf(key string) (string, bool) {
 }
 
 func (v *vast) cluster() *Cluster {
-	c := &Cluster{Dials: core.SpecDials(), meta: etcdmeta.Database{Client: &clientv3.Client{KV: vastMeta{v: v}}}, objects: map[core.Store]exec.ObjectStore{vastStore: vastObjectStore{v: v}}}
+	c := &Cluster{Dials: core.SpecDials(), meta: etcd.Database{Client: &clientv3.Client{KV: vastMeta{v: v}}}, objects: map[core.Store]driver.ObjectStore{vastStore: vastObjectStore{v: v}}}
 	c.Dials.Shards = 1
 	c.Stores.ByClass = [core.Classes][]core.Store{{vastStore}, {vastStore}}
 	return c

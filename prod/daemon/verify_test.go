@@ -13,7 +13,7 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // fillStream makes a stream of n records that are absorbed.
@@ -239,7 +239,7 @@ func TestNothingIsDeletedByAClockThatIsOff(t *testing.T) {
 
 // countedMeta counts the transactions that reach it.
 type countedMeta struct {
-	exec.Metastore
+	driver.Metastore
 	txns int
 }
 

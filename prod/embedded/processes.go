@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"nova/internal/child"
-	"nova/internal/datadir"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"time"
+
+	"nova/internal/child"
+	"nova/prod/datadir"
 )
 
 // serverReady bounds how long a server process may take until it answers.

@@ -11,7 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"nova/internal/datadir"
+	"nova/prod/datadir"
 )
 
 // ErrLocked is wrapped by Start's error when another stack serves the directory.

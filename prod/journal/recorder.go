@@ -11,7 +11,7 @@ import (
 	"nova/core/transcript"
 )
 
-// Recorder records one machine. It is the witness (exec.Witness) of the driver that runs
+// Recorder records one machine. It is the witness (driver.Witness) of the driver that runs
 // the machine; one goroutine calls its methods.
 type Recorder struct {
 	journal *Journal

@@ -13,7 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/core/mirror"
 	"nova/internal/human"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // membership refuses a cluster that cannot be copied.
@@ -82,7 +82,7 @@ func (c *copier) prepare(ctx context.Context, m format.Membership, probe targetP
 			return err
 		}
 		// Damage is seldom alone, and nova verify reads no further than that object. So all the others are read back.
-		_, err = c.to.create(ctx, mirror.SuspectPrefix+s3store.NewID(), "")
+		_, err = c.to.create(ctx, mirror.SuspectPrefix+store.NewID(), "")
 	}
 	return err
 }

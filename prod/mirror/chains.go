@@ -57,7 +57,7 @@ func (c *copier) listSource(ctx context.Context, prefix string) ([]core.Item, er
 }
 
 // read adds the chains of the newest backup, and of the log after it. A chain is in the log before it has a slot.
-func (s chainStarts) read(ctx context.Context, from store) error {
+func (s chainStarts) read(ctx context.Context, from patientStore) error {
 	// The log comes first: whatever is deleted from it meanwhile is in the backup.
 	log, err := from.listOwn(ctx, keys.LogsPrefix)
 	if err != nil {
@@ -91,7 +91,7 @@ func (s chainStarts) read(ctx context.Context, from store) error {
 }
 
 // readBackup reads no further than the rows of the chains.
-func (s chainStarts) readBackup(ctx context.Context, from store, listed []core.Item, b keys.Backup) error {
+func (s chainStarts) readBackup(ctx context.Context, from patientStore, listed []core.Item, b keys.Backup) error {
 	manifest, err := from.manifest(ctx, listed, b)
 	if err != nil {
 		return err

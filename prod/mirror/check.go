@@ -17,7 +17,7 @@ import (
 	"nova/core/mirror"
 	"nova/internal/human"
 	"nova/internal/wait"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // The defaults of Limits.CheckBytes. Reads of a bucket are billed.
@@ -34,7 +34,7 @@ func (t *target) needsFullCheck(items []core.Item) bool {
 
 // findDamaged reads objects, and returns the sorted keys of those that are damaged or gone. It calls
 // progress, unless that is nil, after each.
-func (s store) findDamaged(ctx context.Context, items []core.Item, progress func(core.Item)) (damaged []string, err error) {
+func (s patientStore) findDamaged(ctx context.Context, items []core.Item, progress func(core.Item)) (damaged []string, err error) {
 	var mu sync.Mutex
 	err = each(ctx, items, func(ctx context.Context, item core.Item) error {
 		_, err := s.load(ctx, item)
@@ -137,7 +137,7 @@ const mostNamed = 100
 
 // Verify reads a copy, without its source. It changes nothing, except that it marks a damaged copy which
 // the next run would read back only in part.
-func Verify(ctx context.Context, in s3store.Config, name core.Store, o VerifyOptions) (Verdict, error) {
+func Verify(ctx context.Context, in store.Config, name core.Store, o VerifyOptions) (Verdict, error) {
 	in.Log = o.Log
 	found, place, err := Source{Config: in, Store: name}.clusters(ctx)
 	switch {
@@ -145,7 +145,7 @@ func Verify(ctx context.Context, in s3store.Config, name core.Store, o VerifyOpt
 		return Verdict{}, err
 	case len(found) != 1:
 		return Verdict{}, fmt.Errorf("%s: %w", place, ErrNoCopy)
-	case found[0] == s3store.Unidentified(found[0].ID):
+	case found[0] == store.Unidentified(found[0].ID):
 		return Verdict{Place: place, Problems: []string{wrongIdentity}}, nil
 	}
 	in.Cluster = found[0]
@@ -222,7 +222,7 @@ func (t *target) verify(ctx context.Context, named format.Cluster, o VerifyOptio
 	isNew := slices.ContainsFunc(damaged, func(key string) bool { return !slices.Contains(t.state.Damaged, key) })
 	mayBeMissed := isNew || (len(damaged) > 0 && !t.needsFullCheck(whole))
 	if mayBeMissed && !mirror.Has(t.signs, mirror.SuspectPrefix) {
-		if _, err := t.create(ctx, mirror.SuspectPrefix+s3store.NewID(), ""); err != nil {
+		if _, err := t.create(ctx, mirror.SuspectPrefix+store.NewID(), ""); err != nil {
 			problem("the damage cannot be recorded, so the next run or start may miss it: %v", err)
 		}
 	}

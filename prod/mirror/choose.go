@@ -74,7 +74,7 @@ func (c *copier) checkRemovals(ctx context.Context, removals []string, chosen []
 }
 
 // visitBackup passes the rows of a backup to each function. It reports a damaged part once it has read the others.
-func (s store) visitBackup(ctx context.Context, listed []core.Item, b keys.Backup, visit ...func(core.Row)) (format.Manifest, error) {
+func (s patientStore) visitBackup(ctx context.Context, listed []core.Item, b keys.Backup, visit ...func(core.Row)) (format.Manifest, error) {
 	manifest, damage := s.manifest(ctx, listed, b)
 	for n := range manifest.Parts {
 		rows, err := s.rows(ctx, listed, b.Part(n))
@@ -91,7 +91,7 @@ func (s store) visitBackup(ctx context.Context, listed []core.Item, b keys.Backu
 	return manifest, damage
 }
 
-func (s store) manifest(ctx context.Context, listed []core.Item, b keys.Backup) (format.Manifest, error) {
+func (s patientStore) manifest(ctx context.Context, listed []core.Item, b keys.Backup) (format.Manifest, error) {
 	val, err := s.unseal(ctx, listed, b.Manifest())
 	if err != nil {
 		return format.Manifest{}, err
@@ -99,7 +99,7 @@ func (s store) manifest(ctx context.Context, listed []core.Item, b keys.Backup) 
 	return format.DecodeManifest(val)
 }
 
-func (s store) rows(ctx context.Context, listed []core.Item, key string) ([]core.Row, error) {
+func (s patientStore) rows(ctx context.Context, listed []core.Item, key string) ([]core.Row, error) {
 	val, err := s.unseal(ctx, listed, key)
 	if err != nil {
 		return nil, err

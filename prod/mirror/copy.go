@@ -19,7 +19,7 @@ import (
 	"nova/core/format"
 	"nova/core/mirror"
 	"nova/internal/sizes"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 const (
@@ -55,7 +55,7 @@ type Result struct {
 }
 
 // Copy is Run for a target that is open, and that the caller has probed. Both stores must be of endpoints with the source's cluster.
-func Copy(ctx context.Context, from, to *s3store.Store, o Options) (Result, error) {
+func Copy(ctx context.Context, from, to *store.Store, o Options) (Result, error) {
 	c := newCopier(from, to.Place(), o)
 	return c.recorded(ctx, Source{}, func(m format.Membership) error { return c.copy(ctx, m, to, nil) })
 }
@@ -63,7 +63,7 @@ func Copy(ctx context.Context, from, to *s3store.Store, o Options) (Result, erro
 type copier struct {
 	Options
 	Result
-	from, to store
+	from, to patientStore
 	place    string // of the target
 	history  History
 	wasCopy  bool // the source has been a copy itself
@@ -94,7 +94,7 @@ type copier struct {
 	damaged []string // see mirror.State.Damaged
 }
 
-func newCopier(from *s3store.Store, place string, o Options) *copier {
+func newCopier(from *store.Store, place string, o Options) *copier {
 	c := &copier{Options: o, from: patient(from, o.Limits, o.Log), place: place, progress: rate.Sometimes{Interval: 10 * time.Second}}
 	c.progress.Do(func() {})
 	c.askStopped = func() bool { return false }
@@ -140,7 +140,7 @@ var errChanged = errors.New("the source changes faster than it is copied")
 
 // copy begins again whenever the source has deleted something that it still needs. Each such run copies
 // only what is new, and so is shorter than the one before.
-func (c *copier) copy(ctx context.Context, m format.Membership, to *s3store.Store, probe targetProbe) error {
+func (c *copier) copy(ctx context.Context, m format.Membership, to *store.Store, probe targetProbe) error {
 	c.to, c.place = patient(to, c.Limits, c.Log), to.Place()
 	if err := c.prepare(ctx, m, probe); err != nil {
 		return err
@@ -167,7 +167,7 @@ func (c *copier) run(ctx context.Context) error {
 	}
 	c.hasEarlier = len(t.state.Objects) > 0 || slices.ContainsFunc(present, func(item core.Item) bool { return mirror.Copied(item.Key) })
 	c.incomplete = nil
-	run := mirror.NextRun(now()+c.clockAhead, s3store.NewID(), runs)
+	run := mirror.NextRun(now()+c.clockAhead, store.NewID(), runs)
 	chosen, recent, err := c.choose(ctx)
 	if err != nil {
 		return err

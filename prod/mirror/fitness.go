@@ -11,7 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/mirror"
 	"nova/internal/retry"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // ErrIncomplete is wrapped by the error for a bucket on which a cluster must not start, or from which it must not be
@@ -28,14 +28,14 @@ type Request struct {
 
 // Check gathers the facts for mirror.Start.Decide, and writes nothing. It returns an error unless the result is Own,
 // Adoptable or Unused.
-func Check(ctx context.Context, s *s3store.Store, r Request) (mirror.Start, error) {
-	return store{Store: s}.check(ctx, r)
+func Check(ctx context.Context, s *store.Store, r Request) (mirror.Start, error) {
+	return patientStore{Store: s}.check(ctx, r)
 }
 
 // CheckStart decides whether a cluster may start on its only bucket, and writes nothing. If the bucket is still a copy,
 // the caller takes a term, and then calls MarkTaken. Progress reads the metastore, which a bucket that was never
 // part of a copy does not need.
-func CheckStart(ctx context.Context, s *s3store.Store, progress func(context.Context) (mirror.Progress, error), log *slog.Logger) (isCopy bool, _ error) {
+func CheckStart(ctx context.Context, s *store.Store, progress func(context.Context) (mirror.Progress, error), log *slog.Logger) (isCopy bool, _ error) {
 	facts, err := Check(ctx, s, Request{Progress: progress})
 	isCopy = err == nil && facts.Decide() == mirror.Adoptable
 	if isCopy && facts.Damaged {
@@ -44,7 +44,7 @@ func CheckStart(ctx context.Context, s *s3store.Store, progress func(context.Con
 	return isCopy, err
 }
 
-func (s store) check(ctx context.Context, r Request) (mirror.Start, error) {
+func (s patientStore) check(ctx context.Context, r Request) (mirror.Start, error) {
 	for try := 1; ; try++ {
 		facts, err := s.examine(ctx, r)
 		if err != nil {
@@ -59,7 +59,7 @@ func (s store) check(ctx context.Context, r Request) (mirror.Start, error) {
 	}
 }
 
-func (s store) examine(ctx context.Context, r Request) (facts mirror.Start, err error) {
+func (s patientStore) examine(ctx context.Context, r Request) (facts mirror.Start, err error) {
 	facts = mirror.Start{Use: r.Use, Site: mirror.SiteOf(s.Place()), Receipt: r.Receipt}
 	t, err := openTarget(ctx, s)
 	facts.Damaged = errors.Is(err, errDamaged) && r.Use != mirror.ToCopy // For a source, that error has the remedy.
@@ -114,7 +114,7 @@ func readProgress(ctx context.Context, read func(context.Context) (mirror.Progre
 }
 
 // isBare is mirror.Start.Bare. It usually takes one request.
-func (s store) isBare(ctx context.Context) (bool, error) {
+func (s patientStore) isBare(ctx context.Context) (bool, error) {
 	for _, prefix := range []string{keys.TermsPrefix, keys.ManifestsPrefix, keys.LogsPrefix, keys.SlotsPrefix, "data/"} {
 		var page core.Reply
 		if err := s.retry(ctx, 0, func(ctx context.Context) (err error) {
@@ -127,7 +127,7 @@ func (s store) isBare(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-func (s store) refusal(ctx context.Context, facts *mirror.Start) error {
+func (s patientStore) refusal(ctx context.Context, facts *mirror.Start) error {
 	const orRestore = "If that is lost or outdated, restore from this one into an empty metastore, which gives up what only the other has"
 	var why string
 	switch fitness := facts.Decide(); {
@@ -153,7 +153,7 @@ func (s store) refusal(ctx context.Context, facts *mirror.Start) error {
 }
 
 // suggestion names the copy of this bucket to which the metastore has gone, if a run has recorded one.
-func (s store) suggestion(ctx context.Context, facts *mirror.Start) string {
+func (s patientStore) suggestion(ctx context.Context, facts *mirror.Start) string {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	copies, _ := readRecords[Done](ctx, s, facts.Listed, mirror.DonePrefix) // They only improve the message.

@@ -13,7 +13,7 @@ import (
 	"nova/core/mirror"
 	"nova/internal/testkit/memstores"
 	"nova/internal/wait"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 func TestTheCheckOfAStartOutlastsFaults(t *testing.T) {
@@ -42,7 +42,7 @@ func TestTheCheckOfAStartOutlastsFaults(t *testing.T) {
 					return effect(), errors.Join(wait.Sleep(ctx, test.takes), test.answer)
 				}
 				putTerm(bucket, 1, "own")
-				s, err := Connect(s3store.Config{Cloud: memstores.Bucket{Of: bucket}, Cluster: seedCluster, Log: quiet}, "std")
+				s, err := Connect(store.Config{Cloud: memstores.Bucket{Of: bucket}, Cluster: seedCluster, Log: quiet}, "std")
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -14,7 +14,7 @@ import (
 
 	"nova/core"
 	"nova/core/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Done describes a whole copy.
@@ -54,15 +54,15 @@ type History struct {
 }
 
 // ReadHistory reads what runs have recorded in their source.
-func ReadHistory(ctx context.Context, s *s3store.Store) (History, error) {
-	listed, err := store{Store: s}.listOwn(ctx, mirror.Prefix)
+func ReadHistory(ctx context.Context, s *store.Store) (History, error) {
+	listed, err := patientStore{Store: s}.listOwn(ctx, mirror.Prefix)
 	if err != nil {
 		return History{}, err
 	}
-	return store{Store: s}.history(ctx, listed)
+	return patientStore{Store: s}.history(ctx, listed)
 }
 
-func (s store) history(ctx context.Context, listed []core.Item) (h History, err error) {
+func (s patientStore) history(ctx context.Context, listed []core.Item) (h History, err error) {
 	if h.Copies, err = readRecords[Done](ctx, s, listed, mirror.DonePrefix); err != nil {
 		return h, err
 	}
@@ -87,7 +87,7 @@ func (h History) stands(f Failure) bool {
 }
 
 // readRecords passes over a record that is damaged, or that a later run has replaced.
-func readRecords[T Done | Failure](ctx context.Context, s store, listed []core.Item, prefix string) (records []T, err error) {
+func readRecords[T Done | Failure](ctx context.Context, s patientStore, listed []core.Item, prefix string) (records []T, err error) {
 	listed = slices.DeleteFunc(slices.Clone(listed), func(item core.Item) bool { return !strings.HasPrefix(item.Key, prefix) })
 	var mu sync.Mutex
 	err = each(ctx, listed[max(len(listed)-mostRecords, 0):], func(ctx context.Context, item core.Item) error {
@@ -140,8 +140,8 @@ func failureSuffix(place string) string {
 func (c *copier) recordFailure(ctx context.Context, failure error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	f := Failure{To: c.place, At: now(), Why: fmt.Sprintf("%.*s", mostWhy, failure.Error()), Full: isFull(failure), Unfit: errors.Is(failure, s3store.ErrAbility)}
-	key := mirror.FailedPrefix + string(mirror.NewRun(f.At, s3store.NewID())) + failureSuffix(c.place)
+	f := Failure{To: c.place, At: now(), Why: fmt.Sprintf("%.*s", mostWhy, failure.Error()), Full: isFull(failure), Unfit: errors.Is(failure, store.ErrAbility)}
+	key := mirror.FailedPrefix + string(mirror.NewRun(f.At, store.NewID())) + failureSuffix(c.place)
 	if err := createSealed(ctx, c.from, key, f); err != nil {
 		c.Log.Warn("the failure cannot be recorded, so nova status will not show it", "err", err)
 		return

@@ -7,13 +7,13 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/memstores"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Servers may start while the source is listed.
 func TestAGapIsNotJudgedByTheAnswerBeforeTheListing(t *testing.T) {
 	call := func(_ context.Context, _ string, effect func() core.Reply) (core.Reply, error) { return effect(), nil }
-	from, err := Connect(s3store.Config{Backend: &memstores.Directory{Name: "std", Call: call}}, "std")
+	from, err := Connect(store.Config{Backend: &memstores.Directory{Name: "std", Call: call}}, "std")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,17 +15,17 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/mirror"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 const defaultPartBytes = 32 << 20
 
-func (s store) partBytes() int64 { return cmp.Or(s.limits.PartBytes, defaultPartBytes) }
+func (s patientStore) partBytes() int64 { return cmp.Or(s.limits.PartBytes, defaultPartBytes) }
 
 // object is an object that was read to its end. A large one is not kept in memory, and is read again for each write.
 type object struct {
 	core.Item
-	from  store
+	from  patientStore
 	text  string   // of a small one
 	parts []uint64 // the hashes of the parts of a large one
 	crc   uint32   // of a large one
@@ -34,7 +34,7 @@ type object struct {
 var partSeed = maphash.MakeSeed()
 
 // load reads an object. It returns one whose checksums are wrong together with errDamaged, and never a part of one.
-func (s store) load(ctx context.Context, item core.Item) (o object, err error) {
+func (s patientStore) load(ctx context.Context, item core.Item) (o object, err error) {
 	if item.Size <= s.partBytes() || strings.HasPrefix(item.Key, keys.OwnPrefix) {
 		text, err := s.read(ctx, item.Key, 0, item.Size, func(text string) bool { return mirror.Intact(item.Key, text) })
 		if errors.Is(err, errDamaged) && int64(len(text)) < item.Size {
@@ -51,7 +51,7 @@ func (s store) load(ctx context.Context, item core.Item) (o object, err error) {
 }
 
 // loadParts is mirror.Intact for a large slot or settled object.
-func (s store) loadParts(ctx context.Context, item core.Item) (object, error) {
+func (s patientStore) loadParts(ctx context.Context, item core.Item) (object, error) {
 	o := object{Item: item, from: s}
 	chunks, tail, damage := s.readChunks(ctx, item)
 	if damage != nil && !errors.Is(damage, errDamaged) {
@@ -87,7 +87,7 @@ func (s store) loadParts(ctx context.Context, item core.Item) (object, error) {
 }
 
 // readChunks returns the chunks with bytes in an object's footer, in their order, and the bytes of footer and trailer.
-func (s store) readChunks(ctx context.Context, item core.Item) (chunks []format.Chunk, checked string, err error) {
+func (s patientStore) readChunks(ctx context.Context, item core.Item) (chunks []format.Chunk, checked string, err error) {
 	var tail format.Tail
 	for _, withFooter := range []bool{false, true} {
 		n := format.TrailerSize + tail.Window.Len
@@ -103,7 +103,7 @@ func (s store) readChunks(ctx context.Context, item core.Item) (chunks []format.
 }
 
 // cutShort is the error for an object that has ended before its listed size. The next listing has its new size.
-func (s store) cutShort(item core.Item) error {
+func (s patientStore) cutShort(item core.Item) error {
 	return fmt.Errorf("read the end of %s in %s: %w", item.Key, s.Place(), errGone)
 }
 
@@ -114,11 +114,11 @@ func (o *object) part(ctx context.Context, i int) (string, error) {
 }
 
 // body is all of the object, for one request.
-func (o *object) body(ctx context.Context) *exec.Body {
+func (o *object) body(ctx context.Context) *driver.Body {
 	if o.parts == nil {
 		return bodyOf(o.text)
 	}
-	return &exec.Body{N: o.Size, CRC: o.crc, HasCRC: true, Open: func() io.ReadCloser { return io.NopCloser(&partReader{ctx: ctx, of: o}) }}
+	return &driver.Body{N: o.Size, CRC: o.crc, HasCRC: true, Open: func() io.ReadCloser { return io.NopCloser(&partReader{ctx: ctx, of: o}) }}
 }
 
 // partReader reads a large object, and holds one part at a time.
@@ -168,7 +168,7 @@ func (t *target) put(ctx context.Context, o *object) error {
 }
 
 // createObject reports whether the store has taken the object, and has checked its checksum.
-func (s store) createObject(ctx context.Context, o *object) (certain bool, err error) {
+func (s patientStore) createObject(ctx context.Context, o *object) (certain bool, err error) {
 	if o.parts != nil && !s.isDirectory() {
 		// A store without multipart uploads refuses one of the steps, and gets one request instead.
 		if reply, err := s.upload(ctx, o); reply.Outcome != core.Refused {
@@ -180,7 +180,7 @@ func (s store) createObject(ctx context.Context, o *object) (certain bool, err e
 }
 
 // upload writes an object in parts, and returns the last reply.
-func (s store) upload(ctx context.Context, o *object) (reply core.Reply, err error) {
+func (s patientStore) upload(ctx context.Context, o *object) (reply core.Reply, err error) {
 	to := s.obj(o.Key)
 	if reply, err = s.write(ctx, core.CreateUpload(to, 0), nil); err != nil {
 		return reply, err
@@ -208,14 +208,14 @@ func (s store) upload(ctx context.Context, o *object) (reply core.Reply, err err
 }
 
 // abortUploads drops what earlier runs have left, by an interrupt or a lost answer. That may fail: a policy need not allow it.
-func (s store) abortUploads(ctx context.Context) {
+func (s patientStore) abortUploads(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestWithin)
 	defer cancel()
 	_, _ = s.Uploads(ctx, func(item core.Item) { _, _ = s.Do(ctx, core.Abort(s.obj(item.Key), item.Upload), nil) })
 }
 
 // holds reports whether a store returns exactly an object.
-func (s store) holds(ctx context.Context, o *object) (bool, error) {
+func (s patientStore) holds(ctx context.Context, o *object) (bool, error) {
 	var found core.Reply
 	if err := s.retry(ctx, 0, func(ctx context.Context) (err error) {
 		if found, err = s.do(ctx, core.Stat(s.obj(o.Key)), nil); found.Outcome == core.Absent {
@@ -235,13 +235,13 @@ func (s store) holds(ctx context.Context, o *object) (bool, error) {
 }
 
 // isDamage reports whether the error of a read is about the object, and not about the way to the store.
-func (s store) isDamage(ctx context.Context, err error) bool {
+func (s patientStore) isDamage(ctx context.Context, err error) bool {
 	unreadable := errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG) // A bad sector, and no lack of permission.
 	return errors.Is(err, errDamaged) || errors.Is(err, errGone) || unreadable && s.isDirectory() && ctx.Err() == nil
 }
 
 // replace overwrites an object. It deletes and creates one where that is refused, by a policy or for its size.
-func (s store) replace(ctx context.Context, o *object) error {
+func (s patientStore) replace(ctx context.Context, o *object) error {
 	err := s.retry(ctx, o.Size, func(try context.Context) error { return s.Replace(try, o.Key, o.body(ctx), expiryOf(try)) })
 	if err == nil {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/testkit/memstores"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // The first two reads of a large object are of its trailer and its footer.
@@ -34,7 +34,7 @@ func TestDamageAfterTheReadOfAFooterIsNoticed(t *testing.T) {
 		}
 		return effect(), nil
 	}
-	err := withStore(source, func(s *s3store.Store) error {
+	err := withStore(source, func(s *store.Store) error {
 		if err := s.WriteCluster(t.Context(), seedCluster, format.Newest()); err != nil {
 			return err
 		}

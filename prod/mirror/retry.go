@@ -15,7 +15,7 @@ import (
 
 	"nova/core"
 	"nova/internal/retry"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 const (
@@ -35,8 +35,8 @@ type patience struct {
 	warning  rate.Sometimes
 }
 
-func patient(s *s3store.Store, limits Limits, log *slog.Logger) store {
-	return store{s, limits, &patience{cmp.Or(log, slog.Default()), make(chan struct{}, mostRetrying), rate.Sometimes{Interval: 10 * time.Second}}}
+func patient(s *store.Store, limits Limits, log *slog.Logger) patientStore {
+	return patientStore{s, limits, &patience{cmp.Or(log, slog.Default()), make(chan struct{}, mostRetrying), rate.Sometimes{Interval: 10 * time.Second}}}
 }
 
 // undecided is the error of a request whose outcome is core.Unknown.
@@ -45,7 +45,7 @@ type undecided struct{ error }
 func (u undecided) Unwrap() error { return u.error }
 
 // retry sends a request for an object of some size until it succeeds, or its failure is final.
-func (s store) retry(ctx context.Context, size int64, send func(context.Context) error) error {
+func (s patientStore) retry(ctx context.Context, size int64, send func(context.Context) error) error {
 	var giveUp time.Time // unless zero, the request is among those that are retried
 	defer func() {
 		if !giveUp.IsZero() {
@@ -62,7 +62,7 @@ func (s store) retry(ctx context.Context, size int64, send func(context.Context)
 		try++
 		err := send(bounded)
 		switch {
-		case err == nil, errors.Is(err, errGone), isFull(err), errors.Is(err, s3store.ErrAbility):
+		case err == nil, errors.Is(err, errGone), isFull(err), errors.Is(err, store.ErrAbility):
 			return true, err
 		case errors.Is(err, errDamaged) && try >= core.DamagedReads:
 			return true, err
@@ -85,16 +85,16 @@ func (s store) retry(ctx context.Context, size int64, send func(context.Context)
 
 // isTemporary reports whether a bucket may answer the same request differently in a while.
 func isTemporary(err error) bool {
-	if errors.As(err, new(*s3store.WrongStore)) {
+	if errors.As(err, new(*store.WrongStore)) {
 		return false
 	}
-	f, isFault := errors.AsType[*s3store.Fault](err)
+	f, isFault := errors.AsType[*store.Fault](err)
 	return errors.As(err, new(undecided)) || (isFault && f.Unavailable())
 }
 
 // isFull reports whether a store has no room for a write.
 func isFull(err error) bool {
-	f, isFault := errors.AsType[*s3store.Fault](err)
+	f, isFault := errors.AsType[*store.Fault](err)
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
 		isFault && (f.Status == http.StatusInsufficientStorage || strings.HasSuffix(f.Code, "QuotaExceeded"))
 }

@@ -10,14 +10,14 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Source is a cluster with one store.
 type Source struct {
-	Config  s3store.Config // without a cluster
-	Store   core.Store     // the name by which the cluster knows it
-	Cluster string         // name or id; may be empty if the store holds only one
+	Config  store.Config // without a cluster
+	Store   core.Store   // the name by which the cluster knows it
+	Cluster string       // name or id; may be empty if the store holds only one
 	// IsStopped reports whether no server of the cluster runs. It may take long, and is called only for a gap
 	// that a crash could have left, or if Activity leaves a doubt. nil: that is not known.
 	IsStopped func(context.Context, format.Membership) bool
@@ -44,10 +44,10 @@ func (s Source) progress(ctx context.Context) (mirror.Progress, error) {
 
 // Target is where Run copies to.
 type Target struct {
-	Place string // what s3store.Store.Place will say of it
+	Place string // what store.Store.Place will say of it
 	Empty bool   // it is known to hold no copy
 	// Open returns how the target is reached. It may make a directory, which it must lock.
-	Open func(context.Context) (s3store.Config, error)
+	Open func(context.Context) (store.Config, error)
 }
 
 // Run is nova backup copy. It brings the copy in a target up to date and mends it, and records its success
@@ -105,7 +105,7 @@ func (s Source) clusters(ctx context.Context) (all []format.Cluster, place strin
 	return all, opened.Place(), err
 }
 
-func (s store) clusters(ctx context.Context) (all []format.Cluster, err error) {
+func (s patientStore) clusters(ctx context.Context) (all []format.Cluster, err error) {
 	err = s.retry(ctx, 0, func(ctx context.Context) (err error) { all, err = s.Clusters(ctx); return err })
 	return all, err
 }
@@ -126,8 +126,8 @@ func (s Source) Find(ctx context.Context) (format.Cluster, error) {
 }
 
 // Connect opens the one store of a configuration. A directory has a name of its own. The caller closes the endpoint.
-func Connect(c s3store.Config, name core.Store) (*s3store.Store, error) {
-	endpoint, err := s3store.Connect(c)
+func Connect(c store.Config, name core.Store) (*store.Store, error) {
+	endpoint, err := store.Connect(c)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func Connect(c s3store.Config, name core.Store) (*s3store.Store, error) {
 	if c.Backend != nil {
 		bucket, _ = c.Backend.Location()
 	}
-	return endpoint.Store(core.Store(bucket), s3store.Bucket{Name: bucket})
+	return endpoint.Store(core.Store(bucket), store.Bucket{Name: bucket})
 }
 
 // targetProbe refuses a bucket that is unfit for a server.
@@ -143,7 +143,7 @@ type targetProbe func(ctx context.Context, hasCopy bool) error
 
 // probeOf returns the probe of a bucket, in the folder of the cluster. It needs no object that names the
 // cluster, so a bucket that is refused stays empty.
-func probeOf(to s3store.Config, name core.Store) targetProbe {
+func probeOf(to store.Config, name core.Store) targetProbe {
 	inFolder := to
 	inFolder.Prefix = path.Join(to.Prefix, to.Cluster.ID)
 	if _, err := inFolder.Root(); err == nil { // It may be too long.

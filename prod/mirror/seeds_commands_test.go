@@ -22,7 +22,7 @@ import (
 	"nova/core/plan"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // A copy between buckets or directories is made, meets an obstacle, and is verified and taken. At any request of each
@@ -54,7 +54,7 @@ type commandSeed struct {
 	isBucket     map[string]bool
 	noOverwrites bool
 	deniesNotes  bool // for good, which excuses no failure
-	opened       []*s3store.Store
+	opened       []*store.Store
 }
 
 // closeStores ends their background requests, so that the seed may change objects without the mutex.
@@ -144,15 +144,15 @@ func (c *command) call(ctx context.Context, name string, effect func() core.Repl
 	return reply, err
 }
 
-func (c *command) config(d *memstores.Directory) s3store.Config {
+func (c *command) config(d *memstores.Directory) store.Config {
 	view := &memstores.Directory{Name: d.Name, Objects: d.Objects, Call: c.call}
 	if c.isBucket[d.Name] {
-		return s3store.Config{Cloud: memstores.Bucket{Of: view, NoOverwrites: c.noOverwrites}, Log: quiet}
+		return store.Config{Cloud: memstores.Bucket{Of: view, NoOverwrites: c.noOverwrites}, Log: quiet}
 	}
-	return s3store.Config{Backend: view, Log: quiet}
+	return store.Config{Backend: view, Log: quiet}
 }
 
-func (c *command) open(d *memstores.Directory) *s3store.Store {
+func (c *command) open(d *memstores.Directory) *store.Store {
 	config := c.config(d)
 	config.Cluster = seedCluster
 	store, err := Connect(config, "source")
@@ -172,7 +172,7 @@ func (c *command) copy(acceptLoss bool) (err error) {
 		result, err = Copy(c.ctx, c.open(c.source), target, o)
 	} else {
 		to := Target{Place: target.Place(), Empty: len(c.target.Objects) == 0}
-		to.Open = func(context.Context) (s3store.Config, error) { return c.config(c.target), c.ctx.Err() }
+		to.Open = func(context.Context) (store.Config, error) { return c.config(c.target), c.ctx.Err() }
 		isStopped := func(context.Context, format.Membership) bool { return c.isStopped }
 		result, err = Run(c.ctx, Source{Config: c.config(c.source), Store: "source", IsStopped: isStopped}, to, o)
 	}

@@ -17,7 +17,7 @@ import (
 	"nova/core/mirror"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Stars start, stop, die, freeze and lose the metastore, between runs and during them. After each step the cluster tries
@@ -121,7 +121,7 @@ func (s *moveSeed) copy() {
 		}
 		return !s.isRunning()
 	}
-	to := Target{Place: "directory /target", Open: func(context.Context) (s3store.Config, error) { return c.config(s.target), nil }}
+	to := Target{Place: "directory /target", Open: func(context.Context) (store.Config, error) { return c.config(s.target), nil }}
 	_, err := Run(c.ctx, from, to, Options{Log: quiet})
 	if err != nil && !c.mayFail() {
 		s.Fatalf("a run fails without a fault: %v", err)

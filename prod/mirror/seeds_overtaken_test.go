@@ -13,7 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/core/mirror"
 	"nova/internal/testkit/steptest"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Runs are interrupted at any write or delete, some have a clock that is ahead, and their marks reach the target
@@ -122,7 +122,7 @@ func (s *seed) copyUntil(stops func(key string) bool) {
 	s.target.Call = func(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
 		s.Locked(func() {
 			key, changes := strings.CutPrefix(strings.Replace(name, " delete ", " write ", 1), "target write ")
-			if changes && !strings.Contains(key, s3store.ProbePrefix) && stops(key) {
+			if changes && !strings.Contains(key, store.ProbePrefix) && stops(key) {
 				interrupt()
 			}
 		})

@@ -19,7 +19,7 @@ import (
 	"nova/core/mirror"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // A source in use is copied to a directory again and again, while runs are interrupted, the target fills up, and
@@ -78,7 +78,7 @@ func newSeed(c *steptest.Case) *seed {
 	s.target = &memstores.Directory{Name: "target", Call: s.source.Call, Objects: map[string]string{}}
 	s.server = modelServer{objects: s.source.Objects, live: map[string]bool{}, written: map[string]string{}}
 	s.server.backUp()
-	err := withStore(s.source, func(store *s3store.Store) error {
+	err := withStore(s.source, func(store *store.Store) error {
 		return store.WriteCluster(c.Context(), seedCluster, format.Newest())
 	})
 	if err != nil {
@@ -87,8 +87,8 @@ func newSeed(c *steptest.Case) *seed {
 	return s
 }
 
-func withStore(d *memstores.Directory, do func(*s3store.Store) error) error {
-	store, err := Connect(s3store.Config{Backend: d, Cluster: seedCluster, Log: quiet}, "source")
+func withStore(d *memstores.Directory, do func(*store.Store) error) error {
+	store, err := Connect(store.Config{Backend: d, Cluster: seedCluster, Log: quiet}, "source")
 	if err != nil {
 		return err
 	}
@@ -99,8 +99,8 @@ func withStore(d *memstores.Directory, do func(*s3store.Store) error) error {
 func (s *seed) copy(ctx context.Context, acceptLoss bool) (Result, error) {
 	time.Sleep(time.Millisecond) // Runs are ordered by their milliseconds.
 	to := Target{Place: "directory /target"}
-	to.Open = func(context.Context) (s3store.Config, error) { return s3store.Config{Backend: s.target}, nil }
-	from := Source{Config: s3store.Config{Backend: s.source}, Store: "source"}
+	to.Open = func(context.Context) (store.Config, error) { return store.Config{Backend: s.target}, nil }
+	from := Source{Config: store.Config{Backend: s.source}, Store: "source"}
 	o := s.options
 	o.AcceptLoss, o.Limits, o.Log, o.clockAhead = acceptLoss, s.limits, quiet, core.Ms(s.ahead.Milliseconds())
 	r, err := Run(ctx, from, to, o)
@@ -111,7 +111,7 @@ func (s *seed) copy(ctx context.Context, acceptLoss bool) (Result, error) {
 }
 
 func (s *seed) verify(d *memstores.Directory) (Verdict, error) {
-	return Verify(context.Background(), s3store.Config{Backend: d}, "source", VerifyOptions{Limits: s.limits, Log: quiet})
+	return Verify(context.Background(), store.Config{Backend: d}, "source", VerifyOptions{Limits: s.limits, Log: quiet})
 }
 
 func (s *seed) startCopy() {
@@ -220,7 +220,7 @@ func (s *seed) rehearse() {
 }
 
 // takeIfWhole does what a restore does without --accept-loss.
-func takeIfWhole(store *s3store.Store) error {
+func takeIfWhole(store *store.Store) error {
 	if _, began, err := Look(context.Background(), store); began == 0 {
 		return err
 	}

@@ -18,8 +18,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/sizes"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 const (
@@ -41,19 +41,19 @@ type Limits struct {
 	PageKeys   int   // of a listing of a bucket
 }
 
-// store is a source or a target.
-type store struct {
-	*s3store.Store
+// patientStore is a source or a target.
+type patientStore struct {
+	*store.Store
 	limits   Limits
 	patience *patience // nil: each request gets a few tries
 }
 
-func (s store) isDirectory() bool { return !s.Endpoint().About().Networked }
+func (s patientStore) isDirectory() bool { return !s.Endpoint().About().Networked }
 
-func (s store) obj(key string) core.Obj { return core.Obj{Store: s.Name(), Key: key} }
+func (s patientStore) obj(key string) core.Obj { return core.Obj{Store: s.Name(), Key: key} }
 
 // do sends one request, once.
-func (s store) do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+func (s patientStore) do(ctx context.Context, op core.Op, body *driver.Body) (core.Reply, error) {
 	reply, err := s.Do(ctx, op, body)
 	if err != nil && reply.Outcome == core.Unknown {
 		err = undecided{err}
@@ -61,7 +61,7 @@ func (s store) do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply,
 	return reply, err
 }
 
-func (s store) lister() lister {
+func (s patientStore) lister() lister {
 	// A store asks for one more key, which would take a second request after a full page.
 	limit := cmp.Or(s.limits.PageKeys, page-1)
 	if s.isDirectory() { // Each page would read whole folders.
@@ -81,7 +81,7 @@ func (s store) lister() lister {
 	return l
 }
 
-func (s store) list(ctx context.Context, prefixes ...string) (all []core.Item, err error) {
+func (s patientStore) list(ctx context.Context, prefixes ...string) (all []core.Item, err error) {
 	l := s.lister()
 	for _, prefix := range prefixes {
 		listed, err := l.list(ctx, keyRange{prefix: prefix})
@@ -94,12 +94,12 @@ func (s store) list(ctx context.Context, prefixes ...string) (all []core.Item, e
 }
 
 // listAll lists everything that a cluster stores, in the order of the keys.
-func (s store) listAll(ctx context.Context) ([]core.Item, error) {
+func (s patientStore) listAll(ctx context.Context) ([]core.Item, error) {
 	return s.list(ctx, keys.SlotsPrefix, "data/", keys.OwnPrefix)
 }
 
 // read returns a range of an object. If no read finds it intact, it returns the last together with errDamaged.
-func (s store) read(ctx context.Context, key string, off, n int64, intact func(string) bool) (text string, err error) {
+func (s patientStore) read(ctx context.Context, key string, off, n int64, intact func(string) bool) (text string, err error) {
 	err = s.retry(ctx, n, func(ctx context.Context) error {
 		var reply core.Reply
 		var err error
@@ -121,7 +121,7 @@ func (s store) read(ctx context.Context, key string, off, n int64, intact func(s
 }
 
 // unseal reads a sealed object, which a listing has found.
-func (s store) unseal(ctx context.Context, listed []core.Item, key string) (val string, err error) {
+func (s patientStore) unseal(ctx context.Context, listed []core.Item, key string) (val string, err error) {
 	i := slices.IndexFunc(listed, func(item core.Item) bool { return item.Key == key })
 	if i < 0 {
 		return "", fmt.Errorf("%s lacks %s: %w", s.Place(), key, errDamaged)
@@ -133,14 +133,14 @@ func (s store) unseal(ctx context.Context, listed []core.Item, key string) (val 
 	return val, err
 }
 
-func bodyOf(text string) *exec.Body {
-	return &exec.Body{N: int64(len(text)), CRC: format.CRC([]byte(text)), HasCRC: true, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(text)) }}
+func bodyOf(text string) *driver.Body {
+	return &driver.Body{N: int64(len(text)), CRC: format.CRC([]byte(text)), HasCRC: true, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(text)) }}
 }
 
 // write sends a mutation, which expires when its try ends. The outcome Exists is no error, and may be the
 // work of an earlier try. The body may be nil.
-func (s store) write(ctx context.Context, op core.Op, body *exec.Body) (reply core.Reply, err error) {
-	err = s.retry(ctx, cmp.Or(body, &exec.Body{}).N, func(ctx context.Context) (err error) {
+func (s patientStore) write(ctx context.Context, op core.Op, body *driver.Body) (reply core.Reply, err error) {
+	err = s.retry(ctx, cmp.Or(body, &driver.Body{}).N, func(ctx context.Context) (err error) {
 		op.Until = expiryOf(ctx)
 		if reply, err = s.do(ctx, op, body); reply.Outcome == core.Exists {
 			return nil
@@ -159,13 +159,13 @@ func expiryOf(try context.Context) core.Ms {
 }
 
 // create writes an object, and reports whether its key existed.
-func (s store) create(ctx context.Context, key, object string) (existed bool, err error) {
+func (s patientStore) create(ctx context.Context, key, object string) (existed bool, err error) {
 	reply, err := s.write(ctx, core.Create(s.obj(key), nil, 0), bodyOf(object))
 	return reply.Outcome == core.Exists, err
 }
 
 // createSealed writes a value as JSON under a new key.
-func createSealed[T Done | Failure](ctx context.Context, s store, key string, value T) error {
+func createSealed[T Done | Failure](ctx context.Context, s patientStore, key string, value T) error {
 	val, err := json.Marshal(value)
 	if err == nil {
 		_, err = s.create(ctx, key, format.Seal(key, string(val)))
@@ -173,7 +173,7 @@ func createSealed[T Done | Failure](ctx context.Context, s store, key string, va
 	return err
 }
 
-func (s store) delete(ctx context.Context, keys ...string) error {
+func (s patientStore) delete(ctx context.Context, keys ...string) error {
 	for batch := range slices.Chunk(keys, sizes.Limit(page, 5)) {
 		if err := s.retry(ctx, 0, func(ctx context.Context) error {
 			replies, err := s.Delete(ctx, batch)

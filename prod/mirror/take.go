@@ -9,13 +9,13 @@ import (
 	"nova/core"
 	"nova/core/mirror"
 	"nova/internal/human"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Look reports whether a store holds a copy that no server has used, and when its last whole run
 // began. That is 0 if none has finished. A copy whose state is damaged counts as such.
-func Look(ctx context.Context, s *s3store.Store) (isCopy bool, began core.Ms, err error) {
-	t, err := openTarget(ctx, store{Store: s})
+func Look(ctx context.Context, s *store.Store) (isCopy bool, began core.Ms, err error) {
+	t, err := openTarget(ctx, patientStore{Store: s})
 	if err != nil {
 		if isCopy = errors.Is(err, errDamaged); isCopy {
 			err = nil
@@ -31,14 +31,14 @@ const mendOrAccept = "if its source still exists, repeat the nova backup copy th
 // is no part of the last whole one. With acceptLoss it takes a copy that is not whole, and removes nothing
 // from that. It records the choice for the tokens while the store is still known as a copy. It can be interrupted and
 // repeated.
-func Take(ctx context.Context, s *s3store.Store, acceptLoss bool, tokens mirror.Tokens) error {
+func Take(ctx context.Context, s *store.Store, acceptLoss bool, tokens mirror.Tokens) error {
 	finish := func(at core.Ms) error {
 		if err := RecordOrigin(ctx, s, mirror.Origin{IsCopy: true, At: at, Tokens: tokens}); err != nil {
 			return err
 		}
 		return MarkTaken(ctx, s, mirror.Restored)
 	}
-	t, err := openTarget(ctx, store{Store: s})
+	t, err := openTarget(ctx, patientStore{Store: s})
 	switch {
 	case errors.Is(err, errDamaged) && acceptLoss:
 		return finish(0)
@@ -83,8 +83,8 @@ func Take(ctx context.Context, s *s3store.Store, acceptLoss bool, tokens mirror.
 
 // MarkTaken records that a store is a server's, so that no run writes to it any more. A bucket also gets a
 // receipt of the given name, which says that it is no partial upload.
-func MarkTaken(ctx context.Context, s *s3store.Store, receipt string) error {
-	t := store{Store: s}
+func MarkTaken(ctx context.Context, s *store.Store, receipt string) error {
+	t := patientStore{Store: s}
 	if !t.isDirectory() {
 		if _, err := t.create(ctx, mirror.MovesPrefix+receipt, ""); err != nil {
 			return err

@@ -12,21 +12,21 @@ import (
 	"nova/core/keys"
 	"nova/core/mirror"
 	"nova/internal/sizes"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // target is a store that may hold a copy, with its state as this process knows it.
 type target struct {
-	store
+	patientStore
 	number uint64 // 0: it has no state
 	state  mirror.State
 	signs  []core.Item // from which mirror.State.InUse judges
 }
 
 // openTarget returns the target together with errDamaged if its state is damaged or missing.
-func openTarget(ctx context.Context, s store) (t *target, err error) {
+func openTarget(ctx context.Context, s patientStore) (t *target, err error) {
 	for try := 1; ; try++ {
-		t = &target{store: s}
+		t = &target{patientStore: s}
 		if t.signs, err = t.listOwn(ctx, mirror.Prefix); err != nil {
 			return nil, err
 		}
@@ -62,7 +62,7 @@ func (t *target) checkOwn(ctx context.Context) (listed []core.Item, err error) {
 
 // advance writes the next state, unless another process has, and deletes the earlier ones.
 func (t *target) advance(ctx context.Context, next mirror.State) error {
-	next.Writer = s3store.NewID()
+	next.Writer = store.NewID()
 	val, err := json.Marshal(next)
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (t *target) discard(ctx context.Context, keys []string) error {
 }
 
 // listOwn leaves out other programs' files. listAll does not: an earlier release may have made them part of a copy.
-func (s store) listOwn(ctx context.Context, prefixes ...string) ([]core.Item, error) {
+func (s patientStore) listOwn(ctx context.Context, prefixes ...string) ([]core.Item, error) {
 	all, err := s.list(ctx, prefixes...)
 	return slices.DeleteFunc(all, func(item core.Item) bool { return mirror.IsForeign(item.Key) }), err
 }

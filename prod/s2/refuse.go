@@ -3,7 +3,7 @@ package s2
 import (
 	"net/http"
 
-	"nova/prod/internal/via"
+	"nova/internal/via"
 )
 
 // Refuse answers a request with an error, without reading its body.

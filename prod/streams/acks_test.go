@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -41,16 +41,16 @@ func testAcknowledgementsThatAreReadyShareAWrite(t *testing.T) {
 	f := newFleet(t)
 	s, star := f.service("one")
 	f.create(s, "x", s2.StreamConfig{})
-	id := f.open(s, "x", front.ToAppend).(*stream).known.id
+	id := f.open(s, "x", api.ToAppend).(*stream).known.id
 	frame, err := s2.EncodeFrame((&s2.AppendInput{Records: []s2.AppendRecord{text("a")}}).EncodeProto(), s2.NoCompression, false)
 	must(t, err)
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/streams/x/records", bytes.NewReader(bytes.Repeat(frame, batches)))
 	r.Header = http.Header{"S2-Basin": {basinName}, "Content-Type": {s2.Session.ContentType()}}
 	w := &flushCounter{ResponseRecorder: httptest.NewRecorder(), before: func() {
 		f.eventually("all are stored", func() bool { return star.Acknowledged(id).Next == batches })
-		f.mustAppend(f.open(s, "x", front.ToAppend), text("answered after them"))
+		f.mustAppend(f.open(s, "x", api.ToAppend), text("answered after them"))
 	}}
-	front.New(front.Config{Service: s}).ServeHTTP(w, r)
+	api.New(api.Config{Service: s}).ServeHTTP(w, r)
 	if w.frames != batches || w.flushes > 6 {
 		t.Errorf("%d acknowledgements in %d writes, want %d in at most 6", w.frames, w.flushes, batches)
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -25,10 +25,10 @@ func TestAnAuditLineNamesTheClientAndTheSettings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, text := newSecured(t), &strings.Builder{}
 		log := slog.New(slog.NewTextHandler(text, nil))
-		leader, _ := s.stores.Serve(front.New(front.Config{Service: s.leader, Tokens: s.tokens, Log: log}))
+		leader, _ := s.stores.Serve(api.New(api.Config{Service: s.leader, Tokens: s.tokens, Log: log}))
 		other, _ := s.service("c")
-		entry := front.Config{Service: forwarding{other, leader}, Tokens: s.tokens, Stars: s.transport, Log: log}
-		s.urls[1], _ = s.stores.Serve(behindProxy{front.New(entry)})
+		entry := api.Config{Service: forwarding{other, leader}, Tokens: s.tokens, Stars: s.transport, Log: log}
+		s.urls[1], _ = s.stores.Serve(behindProxy{api.New(entry)})
 		s.expect(s.admin, "PUT /streams/a", `{"retention_policy":{"age":111}}`, 201, "")
 		s.expect(s.admin, "POST /streams/a/records", batchOfSize(1), 200, "")
 		const direct = `from=proxy:1 forwarded_for=192.0.2.7`

@@ -13,8 +13,8 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
@@ -105,7 +105,7 @@ func (s *Service) ListBasins(ctx context.Context, l s2.List) (out s2.BasinList, 
 		}
 	}
 	out.HasMore = more
-	return out, tell(err, front.ToRead, "list the basins")
+	return out, tell(err, api.ToRead, "list the basins")
 }
 
 var errChanging = errors.New("others change the basin at the same time: try again")
@@ -164,7 +164,7 @@ func (s *Service) createBasin(ctx context.Context, r s2.CreateBasin, request cre
 		return false, err
 	})
 	if err != nil {
-		return s2.BasinInfo{}, tell(err, front.ToRead, "create basin %s", r.Basin)
+		return s2.BasinInfo{}, tell(err, api.ToRead, "create basin %s", r.Basin)
 	}
 	info := b.info()
 	info.Existed = b.version.Rev != 0
@@ -172,23 +172,23 @@ func (s *Service) createBasin(ctx context.Context, r s2.CreateBasin, request cre
 }
 
 // EnsureBasin has a basin stand with a configuration.
-func (s *Service) EnsureBasin(ctx context.Context, name string, r s2.EnsureBasin) (s2.BasinInfo, front.Provision, error) {
-	made := front.Noop
+func (s *Service) EnsureBasin(ctx context.Context, name string, r s2.EnsureBasin) (s2.BasinInfo, api.Provision, error) {
+	made := api.Noop
 	b, err := s.edit(ctx, name, func(b *basin) (bool, error) {
 		if b.version.Rev == 0 {
 			b.create(r.Config, "")
-			made = front.Created
+			made = api.Created
 			return true, nil
 		}
 		config := r.Apply(b.config)
 		if err := b.stands(); err != nil || reflect.DeepEqual(b.config, normalized(config)) {
 			return false, err
 		}
-		b.config, made = config, front.Updated
+		b.config, made = config, api.Updated
 		return true, nil
 	})
 	if err != nil {
-		return s2.BasinInfo{}, "", tell(err, front.ToRead, "ensure basin %s", name)
+		return s2.BasinInfo{}, "", tell(err, api.ToRead, "ensure basin %s", name)
 	}
 	return b.info(), made, nil
 }
@@ -197,7 +197,7 @@ func (s *Service) EnsureBasin(ctx context.Context, name string, r s2.EnsureBasin
 func (s *Service) BasinConfig(ctx context.Context, name string) (s2.BasinConfig, error) {
 	b, err := s.basin(ctx, name)
 	if err != nil {
-		return s2.BasinConfig{}, tell(err, front.ToRead, "configuration of basin %s", name)
+		return s2.BasinConfig{}, tell(err, api.ToRead, "configuration of basin %s", name)
 	}
 	return b.config, nil
 }
@@ -213,7 +213,7 @@ func (s *Service) ChangeBasin(ctx context.Context, name string, change func(s2.B
 		return err == nil, err
 	})
 	if err != nil {
-		return s2.BasinConfig{}, tell(err, front.ToRead, "configure basin %s", name)
+		return s2.BasinConfig{}, tell(err, api.ToRead, "configure basin %s", name)
 	}
 	return normalized(b.config), nil
 }
@@ -244,7 +244,7 @@ func (s *Service) DeleteBasin(ctx context.Context, name string) error {
 		default:
 		}
 	}
-	return tell(err, front.ToRead, "delete basin %s", name)
+	return tell(err, api.ToRead, "delete basin %s", name)
 }
 
 // clearEvery is how often a process looks for basins whose deletion another one did not finish.
@@ -292,7 +292,7 @@ func (s *Service) clearBasins(ctx context.Context) error {
 // ClearBasin finishes the deletion of a basin, if one has begun. It runs the core's machine, and then
 // drops what this process knew of the basin's streams.
 func (s *Service) ClearBasin(ctx context.Context, name string) error {
-	doomed := map[front.Address]*known{}
+	doomed := map[api.Address]*known{}
 	s.mu.Lock()
 	for at, k := range s.known {
 		if at.Basin == name {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -21,7 +21,7 @@ func testARepeatedRequestIsANoop(t *testing.T) {
 		}
 	}
 	setsNothing := s2.BasinConfig{DefaultStreamConfig: &s2.StreamConfig{Timestamping: &s2.Timestamping{}}}
-	if _, made, err := s.EnsureBasin(t.Context(), "repeated", s2.EnsureBasin{Config: &setsNothing}); err != nil || made != front.Noop {
+	if _, made, err := s.EnsureBasin(t.Context(), "repeated", s2.EnsureBasin{Config: &setsNothing}); err != nil || made != api.Noop {
 		t.Errorf("an ensure with empty defaults: %s, %v", made, err)
 	}
 }
@@ -34,7 +34,7 @@ func testAChangeKeepsAConcurrentChangeOfAnotherField(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	f.create(s, "s", onEmpty(60))
-	got, err := s.ChangeStream(t.Context(), front.Address{Basin: basinName, Stream: "s"}, func(c s2.StreamConfig) (s2.StreamConfig, error) {
+	got, err := s.ChangeStream(t.Context(), api.Address{Basin: basinName, Stream: "s"}, func(c s2.StreamConfig) (s2.StreamConfig, error) {
 		_, err := patchStream(t, s, "s", s2.StreamPatch{DeleteOnEmpty: s2.Unset[s2.DeleteOnEmptyPatch]()})
 		c.StorageClass = new(s2.Express)
 		return c, err
@@ -55,7 +55,7 @@ func testAnEncryptedStreamTakesNoPlaintext(t *testing.T) {
 	_, _, err := s.EnsureBasin(t.Context(), basinName, encrypted)
 	must(t, err)
 	f.create(s, "s", s2.StreamConfig{})
-	if _, err := f.append(f.open(s, "s", front.ToAppend), text("plaintext that goes around the front")); said(err) != s2.CodeInvalid {
+	if _, err := f.append(f.open(s, "s", api.ToAppend), text("plaintext that goes around the front")); said(err) != s2.CodeInvalid {
 		t.Errorf("an append of plaintext: %v", err)
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/prod/api"
+	"nova/prod/api/unfinished"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/unfinished"
 	"nova/prod/s2"
 )
 
@@ -26,7 +26,7 @@ type creating struct {
 func (s *Service) CreateStream(ctx context.Context, basin string, r s2.CreateStream, token string) (s2.StreamInfo, error) {
 	request := nameRequest(token, r.Config, normalizedStream(*cmp.Or(r.Config, &s2.StreamConfig{})))
 	info, err := s.createStream(ctx, basin, r, request)
-	return info, tell(err, front.ToRead, "create stream %s/%s", basin, r.Stream)
+	return info, tell(err, api.ToRead, "create stream %s/%s", basin, r.Stream)
 }
 
 func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStream, request createRequest) (s2.StreamInfo, error) {
@@ -35,7 +35,7 @@ func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStr
 	if err != nil && daemon.Reason(err) != serve.NameTaken {
 		return s2.StreamInfo{}, err
 	}
-	if k := s.cached(front.Address{Basin: basin, Stream: r.Stream}); err == nil && k != nil && k.id == id {
+	if k := s.cached(api.Address{Basin: basin, Stream: r.Stream}); err == nil && k != nil && k.id == id {
 		return infoOf(&k.stream), nil
 	}
 	in, gone := s.Session.Info(ctx, id)
@@ -116,7 +116,7 @@ func (s *Service) createAs(ctx context.Context, b *basin, name string, specIn fu
 		notices, now := s.recentNotices(ctx), time.Now()
 		var birth core.Ms
 		if id, birth, err = s.Session.CreateStream(ctx, spec); birth != 0 {
-			s.remember(front.Address{Basin: b.name, Stream: name}, &known{id: id, stream: spec.Descriptor(birth), read: now, version: notices.Version(id)})
+			s.remember(api.Address{Basin: b.name, Stream: name}, &known{id: id, stream: spec.Descriptor(birth), read: now, version: notices.Version(id)})
 		}
 		if daemon.Reason(err) != serve.Undecided {
 			return id, err

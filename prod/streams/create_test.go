@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -34,7 +34,7 @@ func testCreatesThatShareABasinFollowItsChanges(t *testing.T) {
 		var group errgroup.Group
 		for i := range clients {
 			group.Go(func() error {
-				at := front.Address{Basin: basinName, Stream: fmt.Sprint(clients, "/", i)}
+				at := api.Address{Basin: basinName, Stream: fmt.Sprint(clients, "/", i)}
 				if _, err := s.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: at.Stream}, ""); err != nil {
 					return err
 				}
@@ -51,12 +51,12 @@ func testCreatesThatShareABasinFollowItsChanges(t *testing.T) {
 	}
 	f.create(s, "own", s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: 77}})
 	for name, age := range map[string]uint64{"own": 77, "1/0": 1001} { // Neither follows the current default.
-		c, err := other.StreamConfig(t.Context(), front.Address{Basin: basinName, Stream: name})
+		c, err := other.StreamConfig(t.Context(), api.Address{Basin: basinName, Stream: name})
 		if err != nil || c.RetentionPolicy.AgeSecs != age {
 			t.Errorf("%s has %+v, want the age %d: %v", name, c.RetentionPolicy, age, err)
 		}
 	}
-	ensured, cleared := front.Address{Basin: basinName, Stream: "own"}, front.Address{Basin: basinName, Stream: "1/0"}
+	ensured, cleared := api.Address{Basin: basinName, Stream: "own"}, api.Address{Basin: basinName, Stream: "1/0"}
 	_, _, err := other.EnsureStream(t.Context(), ensured, s2.StreamConfig{})
 	must(t, err)
 	_, err = other.ChangeStream(t.Context(), cleared, func(c s2.StreamConfig) (s2.StreamConfig, error) {
@@ -64,7 +64,7 @@ func testCreatesThatShareABasinFollowItsChanges(t *testing.T) {
 		return c, nil
 	})
 	must(t, err)
-	for _, at := range []front.Address{ensured, cleared} {
+	for _, at := range []api.Address{ensured, cleared} {
 		if c, err := other.StreamConfig(t.Context(), at); err != nil || c.RetentionPolicy.AgeSecs != 1020 {
 			t.Errorf("%s has %+v, want the basin's age: %v", at.Stream, c.RetentionPolicy, err)
 		}

@@ -12,8 +12,8 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
@@ -47,7 +47,7 @@ func (f *fleet) awaitNoRows(prefixes ...string) {
 }
 
 func patchStream(t *testing.T, s *Service, name string, p s2.StreamPatch) (s2.StreamConfig, error) {
-	return s.ChangeStream(t.Context(), front.Address{Basin: basinName, Stream: name}, func(c s2.StreamConfig) (s2.StreamConfig, error) { return p.Apply(c), nil })
+	return s.ChangeStream(t.Context(), api.Address{Basin: basinName, Stream: name}, func(c s2.StreamConfig) (s2.StreamConfig, error) { return p.Apply(c), nil })
 }
 
 // Half of the streams have a living leader, and half a dead one.
@@ -101,7 +101,7 @@ func testEmptyStreamsLeaveNothing(t *testing.T) {
 // appendByName appends a record, and retries as a client does.
 func (f *fleet) appendByName(s *Service, name string) error {
 	for try := 0; ; try++ {
-		stream, err := s.Open(f.t.Context(), front.Address{Basin: basinName, Stream: name}, front.ToAppend)
+		stream, err := s.Open(f.t.Context(), api.Address{Basin: basinName, Stream: name}, api.ToAppend)
 		if err == nil {
 			_, err = f.append(stream, text("x"))
 			stream.Close()
@@ -128,10 +128,10 @@ func testDeleteOnEmptyFollowsTheCurrentConfiguration(t *testing.T) {
 	}
 	f.create(s, "stays/zero", onEmpty(0))
 	f.create(s, "stays/successor", onEmpty(1))
-	must(t, s.DeleteStream(t.Context(), front.Address{Basin: basinName, Stream: "stays/successor"}, ""))
+	must(t, s.DeleteStream(t.Context(), api.Address{Basin: basinName, Stream: "stays/successor"}, ""))
 	f.create(s, "stays/successor", onEmpty(0))
 	must(t, f.appendByName(s, "stays/full"))
-	session := f.open(s, "goes/trimmed", front.ToAppend)
+	session := f.open(s, "goes/trimmed", api.ToAppend)
 	f.mustAppend(session, text("x"), s2.AppendRecord{Record: s2.Command{Name: s2.Trim, First: 2}.Record()})
 	f.create(s, "goes/last", onEmpty(2))
 
@@ -155,7 +155,7 @@ func testAnOvertakenChangeSetsWhatItNames(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("a")
 	f.create(s, "s", s2.StreamConfig{StorageClass: new(s2.Standard)})
-	at, overtaken := front.Address{Basin: basinName, Stream: "s"}, false
+	at, overtaken := api.Address{Basin: basinName, Stream: "s"}, false
 	got, err := s.ChangeStream(t.Context(), at, func(c s2.StreamConfig) (s2.StreamConfig, error) {
 		if !overtaken {
 			overtaken = true

@@ -7,9 +7,9 @@ import (
 	"net/http"
 
 	"nova/core/serve"
+	"nova/prod/api"
 	"nova/prod/budget"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
@@ -38,15 +38,15 @@ var codes = map[serve.Reason]s2.Code{
 
 // unopened is the error of a stream that no star has opened in time. Nothing was appended to it,
 // whatever became of the try to open it.
-func unopened(err error, purpose front.Purpose) error {
-	if purpose == front.ToAppend && errors.Is(err, daemon.ErrUndecided) {
+func unopened(err error, purpose api.Purpose) error {
+	if purpose == api.ToAppend && errors.Is(err, daemon.ErrUndecided) {
 		return s2.Errorf(s2.CodeHotServer, "no star has opened the stream in time, so nothing was appended: %v", err)
 	}
 	return err
 }
 
 // tell is an error as clients are told of it, with what was being done.
-func tell(err error, purpose front.Purpose, doing string, args ...any) error {
+func tell(err error, purpose api.Purpose, doing string, args ...any) error {
 	switch {
 	case err == nil, errors.Is(err, context.Canceled), errors.As(err, new(elsewhere)), errors.As(err, new(*s2.Error)),
 		errors.As(err, new(*s2.SeqNumMismatch)), errors.As(err, new(*s2.FencingTokenMismatch)), errors.As(err, new(*s2.OutOfRange)):
@@ -59,11 +59,11 @@ func tell(err error, purpose front.Purpose, doing string, args ...any) error {
 	case errors.Is(err, budget.ErrBusy):
 		code = s2.CodeRateLimited
 	case known:
-	case errors.Is(err, daemon.ErrUndecided) && purpose == front.ToAppend:
+	case errors.Is(err, daemon.ErrUndecided) && purpose == api.ToAppend:
 		code = s2.CodeOther
 	default:
 		code = s2.CodeUnavailable
-		if purpose == front.ToAppend { // It has not been sent to any store.
+		if purpose == api.ToAppend { // It has not been sent to any store.
 			code = s2.CodeHotServer
 		}
 	}
@@ -76,7 +76,7 @@ func tell(err error, purpose front.Purpose, doing string, args ...any) error {
 
 // orRetry turns the "not found" of an append to a deleted stream into an error that clients retry,
 // if the retry will find another stream of that name, or create one.
-func (s *Service) orRetry(ctx context.Context, at front.Address, k *known, err error) error {
+func (s *Service) orRetry(ctx context.Context, at api.Address, k *known, err error) error {
 	if k == nil || !s2.HasCode(err, s2.CodeStreamNotFound) {
 		return err
 	}

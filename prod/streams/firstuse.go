@@ -8,9 +8,9 @@ import (
 
 	"nova/core/serve"
 	"nova/internal/sizes"
+	"nova/prod/api"
+	"nova/prod/api/resolve"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/resolve"
 )
 
 // growingAtMost bounds firstUses.growing and firstUses.mixed.
@@ -22,7 +22,7 @@ const mixedFor = time.Minute
 // firstUses is the streams that are being created because they are appended to or read.
 type firstUses struct {
 	mu      sync.Mutex
-	running map[front.Address]*firstUse
+	running map[api.Address]*firstUse
 	// growing is the basins whose last unknown name was a new stream. Their next one is created
 	// without a lookup. The create compares the basin's row, so a stale copy creates nothing.
 	growing map[string]*basin
@@ -37,21 +37,21 @@ type firstUse struct {
 }
 
 // join returns the running create of a stream, or begins one, which the caller must end.
-func (u *firstUses) join(at front.Address) (use *firstUse, begun bool) {
+func (u *firstUses) join(at api.Address) (use *firstUse, begun bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if use = u.running[at]; use != nil {
 		return use, false
 	}
 	if u.running == nil {
-		u.running = map[front.Address]*firstUse{}
+		u.running = map[api.Address]*firstUse{}
 	}
 	use = &firstUse{done: make(chan struct{})}
 	u.running[at] = use
 	return use, true
 }
 
-func (u *firstUses) end(at front.Address, b *basin, created *known) {
+func (u *firstUses) end(at api.Address, b *basin, created *known) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.running[at].created = created
@@ -92,7 +92,7 @@ func (b *basin) checkFirstUse(q *resolve.Request) error {
 	if err := b.admit(""); err != nil { // The stream may be yet to come back.
 		return err
 	}
-	if q.Purpose == front.ToAppend && b.config.CreateStreamOnAppend || q.Purpose == front.ToRead && b.config.CreateStreamOnRead {
+	if q.Purpose == api.ToAppend && b.config.CreateStreamOnAppend || q.Purpose == api.ToRead && b.config.CreateStreamOnRead {
 		return q.CheckNew(b.config)
 	}
 	return daemon.ReasonError(serve.NoStream)

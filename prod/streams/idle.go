@@ -3,8 +3,8 @@ package streams
 import (
 	"context"
 
+	"nova/prod/api/resolve"
 	"nova/prod/daemon"
-	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
 

@@ -4,13 +4,13 @@ import (
 	"strconv"
 	"testing"
 
-	"nova/prod/front"
+	"nova/prod/api"
 )
 
 func TestTheRowsOfManyActiveStreamsStayKnown(t *testing.T) {
 	const active = 200_000
 	s := New(nil, nil)
-	at := func(i int) front.Address { return front.Address{Basin: basinName, Stream: strconv.Itoa(i)} }
+	at := func(i int) api.Address { return api.Address{Basin: basinName, Stream: strconv.Itoa(i)} }
 	for i := range active {
 		s.remember(at(i), &known{id: uint64(i)})
 	}

@@ -10,8 +10,8 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/wait"
+	"nova/prod/api/resolve"
 	"nova/prod/daemon"
-	"nova/prod/internal/resolve"
 )
 
 const (

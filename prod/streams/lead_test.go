@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
@@ -21,7 +21,7 @@ import (
 func (f *fleet) serveHTTP(s *Service, method, path, body string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(method, "http://127.0.0.1/v1/streams"+path, strings.NewReader(body)), httptest.NewRecorder()
 	r.Header.Set("S2-Basin", basinName)
-	front.New(front.Config{Service: s, Stars: f.transport}).ServeHTTP(w, r)
+	api.New(api.Config{Service: s, Stars: f.transport}).ServeHTTP(w, r)
 	return w
 }
 
@@ -48,7 +48,7 @@ func testAStarThatRefusesConnectionsIsTakenOver(t *testing.T) {
 	url, stop := f.stores.Serve(http.NotFoundHandler())
 	a, _ := f.starAt(b.Session, daemon.StarConfig{ID: "a", URL: url})
 	f.create(a, "x", s2.StreamConfig{})
-	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
+	f.mustAppend(f.open(a, "x", api.ToAppend), text("one"))
 	stop()
 	if w := f.serveHTTP(b, "POST", "/x/records", `{"records":[{"body":"two"}],"match_seq_num":1}`); w.Code != http.StatusOK {
 		t.Fatalf("%d %s", w.Code, w.Body)
@@ -73,7 +73,7 @@ func testAForwardedRequestEndsWithItsStar(t *testing.T) {
 	a, star := f.starAt(b.Session, daemon.StarConfig{ID: "a", URL: url})
 	close(started)
 	f.create(a, "x", s2.StreamConfig{})
-	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
+	f.mustAppend(f.open(a, "x", api.ToAppend), text("one"))
 	f.eventually("the tail comes from the other star", func() bool {
 		return strings.Contains(f.serveHTTP(b, "GET", "/x/records/tail", "").Body.String(), `"seq_num":1`)
 	})
@@ -88,10 +88,10 @@ func testCachedStreamsFollowChangesMadeElsewhere(t *testing.T) {
 	f := newFleet(t)
 	a, _ := f.service("a")
 	b, _ := f.service("b")
-	at := front.Address{Basin: basinName, Stream: "x"}
+	at := api.Address{Basin: basinName, Stream: "x"}
 	f.eventually("notices exist", func() bool { return a.recentNotices(t.Context()).Rev != 0 })
 	f.create(b, "x", s2.StreamConfig{})
-	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
+	f.mustAppend(f.open(a, "x", api.ToAppend), text("one"))
 	if err := b.DeleteStream(t.Context(), at, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -116,14 +116,14 @@ func testAStreamMovesToAStarOfItsClass(t *testing.T) {
 	a, _ := f.service("a")
 	f.eventually("notices exist", func() bool { return a.recentNotices(t.Context()).Rev != 0 })
 	f.create(a, "x", s2.StreamConfig{StorageClass: new(s2.Express)})
-	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
+	f.mustAppend(f.open(a, "x", api.ToAppend), text("one"))
 	b, _ := f.starAt(a.Session, daemon.StarConfig{ID: "b", Class: core.Express, URL: "http://b"})
 	f.eventually("the standard star sends clients on", func() bool {
-		_, err := a.Open(t.Context(), front.Address{Basin: basinName, Stream: "x"}, front.ToAppend)
+		_, err := a.Open(t.Context(), api.Address{Basin: basinName, Stream: "x"}, api.ToAppend)
 		var other elsewhere
 		return errors.As(err, &other) && other.URL == "http://b"
 	})
-	if ack := f.mustAppend(f.open(b, "x", front.ToAppend), text("two")); ack.Start.SeqNum != 1 {
+	if ack := f.mustAppend(f.open(b, "x", api.ToAppend), text("two")); ack.Start.SeqNum != 1 {
 		t.Errorf("the express star goes on at %d", ack.Start.SeqNum)
 	}
 }

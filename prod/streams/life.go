@@ -10,9 +10,9 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/prod/api"
+	"nova/prod/api/unfinished"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/unfinished"
 	"nova/prod/s2"
 )
 
@@ -21,7 +21,7 @@ func timeOf(at core.Ms) time.Time { return time.UnixMilli(int64(at)).UTC() }
 // ListStreams lists streams by their names.
 func (s *Service) ListStreams(ctx context.Context, basin string, l s2.List) (out s2.StreamList, err error) {
 	if _, err = s.basin(ctx, basin); err != nil {
-		return out, tell(err, front.ToRead, "list the streams of basin %s", basin)
+		return out, tell(err, api.ToRead, "list the streams of basin %s", basin)
 	}
 	_, end := keys.BucketNamesRange(basin)
 	rows, more, err := s.page(ctx, keys.Name(basin, ""), end, l)
@@ -33,7 +33,7 @@ func (s *Service) ListStreams(ctx context.Context, basin string, l s2.List) (out
 		}
 	}
 	out.HasMore = more
-	return out, tell(err, front.ToRead, "list the streams of basin %s", basin)
+	return out, tell(err, api.ToRead, "list the streams of basin %s", basin)
 }
 
 // page reads the rows that a list asks for. The rows' keys are a prefix and a name.
@@ -53,13 +53,13 @@ func (s *Service) page(ctx context.Context, prefix, end string, l s2.List) (rows
 }
 
 // EnsureStream has a stream stand with a configuration.
-func (s *Service) EnsureStream(ctx context.Context, at front.Address, c s2.StreamConfig) (info s2.StreamInfo, made front.Provision, err error) {
+func (s *Service) EnsureStream(ctx context.Context, at api.Address, c s2.StreamConfig) (info s2.StreamInfo, made api.Provision, err error) {
 	b, err := s.basin(ctx, at.Basin)
 	if err == nil {
 		var id uint64
 		switch id, err = s.createAs(ctx, b, at.Stream, s.specIn(ctx, c, "", "")); {
 		case err == nil:
-			made = front.Created
+			made = api.Created
 		case daemon.Reason(err) == serve.NameTaken:
 			made, err = s.configure(ctx, at, id, "", func(s2.StreamConfig) (s2.StreamConfig, error) { return b.complete(c), nil })
 		}
@@ -69,13 +69,13 @@ func (s *Service) EnsureStream(ctx context.Context, at front.Address, c s2.Strea
 			info = infoOf(&in.Stream)
 		}
 	}
-	return info, made, tell(err, front.ToRead, "ensure stream %s/%s", at.Basin, at.Stream)
+	return info, made, tell(err, api.ToRead, "ensure stream %s/%s", at.Basin, at.Stream)
 }
 
 // configure puts in place what change makes of a stream's configuration.
 func (s *Service) configure(
-	ctx context.Context, at front.Address, id uint64, by unfinished.Mark, change streamChange,
-) (front.Provision, error) {
+	ctx context.Context, at api.Address, id uint64, by unfinished.Mark, change streamChange,
+) (api.Provision, error) {
 	in, err := s.Session.Info(ctx, id)
 	if err != nil {
 		return "", err
@@ -89,27 +89,27 @@ func (s *Service) configure(
 	}
 	spec, err := specOf(changed)
 	if spec.Change = changedSettings(in.Stream, spec); err != nil || spec.Change == 0 {
-		return front.Noop, err
+		return api.Noop, err
 	}
 	if unfinished.Stream(&in.Stream) == "" && unfinished.Stream(new(spec.Apply(in.Stream))) != "" {
 		return "", s2.Errorf(s2.CodeInvalid, "a delete_on_empty of %d seconds marks an unfinished recovery: give another", s2.UnfinishedSecs)
 	}
 	spec.Change |= overwrittenSettings(in.Stream, change)
 	defer s.forget(at)
-	return front.Updated, s.Session.Configure(ctx, id, spec)
+	return api.Updated, s.Session.Configure(ctx, id, spec)
 }
 
 // StreamConfig is a stream's configuration.
-func (s *Service) StreamConfig(ctx context.Context, at front.Address) (s2.StreamConfig, error) {
+func (s *Service) StreamConfig(ctx context.Context, at api.Address) (s2.StreamConfig, error) {
 	k, err := s.standing(ctx, at)
 	if err != nil {
-		return s2.StreamConfig{}, tell(err, front.ToRead, "stream %s/%s", at.Basin, at.Stream)
+		return s2.StreamConfig{}, tell(err, api.ToRead, "stream %s/%s", at.Basin, at.Stream)
 	}
 	return configOf(&k.stream), nil
 }
 
 // standing finds a stream, or says whether its basin is there.
-func (s *Service) standing(ctx context.Context, at front.Address) (*known, error) {
+func (s *Service) standing(ctx context.Context, at api.Address) (*known, error) {
 	k, err := s.find(ctx, at)
 	if daemon.Reason(err) == serve.NoStream {
 		if _, gone := s.basin(ctx, at.Basin); gone != nil {
@@ -120,11 +120,11 @@ func (s *Service) standing(ctx context.Context, at front.Address) (*known, error
 }
 
 // ChangeStream changes a stream's configuration.
-func (s *Service) ChangeStream(ctx context.Context, at front.Address, change func(s2.StreamConfig) (s2.StreamConfig, error)) (s2.StreamConfig, error) {
+func (s *Service) ChangeStream(ctx context.Context, at api.Address, change func(s2.StreamConfig) (s2.StreamConfig, error)) (s2.StreamConfig, error) {
 	return s.changeStream(ctx, at, "", change)
 }
 
-func (s *Service) changeStream(ctx context.Context, at front.Address, by unfinished.Mark, change streamChange) (s2.StreamConfig, error) {
+func (s *Service) changeStream(ctx context.Context, at api.Address, by unfinished.Mark, change streamChange) (s2.StreamConfig, error) {
 	k, err := s.standing(ctx, at)
 	if err == nil {
 		var b *basin
@@ -136,13 +136,13 @@ func (s *Service) changeStream(ctx context.Context, at front.Address, by unfinis
 		}
 	}
 	if err != nil {
-		return s2.StreamConfig{}, tell(err, front.ToRead, "configure stream %s/%s", at.Basin, at.Stream)
+		return s2.StreamConfig{}, tell(err, api.ToRead, "configure stream %s/%s", at.Basin, at.Stream)
 	}
 	return s.StreamConfig(ctx, at)
 }
 
 // DeleteStream deletes a stream.
-func (s *Service) DeleteStream(ctx context.Context, at front.Address, id string) error {
+func (s *Service) DeleteStream(ctx context.Context, at api.Address, id string) error {
 	k, err := s.standing(ctx, at)
 	if err == nil && id != "" && id != strconv.FormatUint(k.id, 10) {
 		return s2.Errorf(s2.CodeStreamNotFound, "the stream %s/%s with the id %.20s is deleted: another has its name", at.Basin, at.Stream, strings.ToValidUTF8(id, "?"))
@@ -150,10 +150,10 @@ func (s *Service) DeleteStream(ctx context.Context, at front.Address, id string)
 	if err == nil {
 		err = s.delete(ctx, at, k)
 	}
-	return tell(err, front.ToRead, "delete stream %s/%s", at.Basin, at.Stream)
+	return tell(err, api.ToRead, "delete stream %s/%s", at.Basin, at.Stream)
 }
 
-func (s *Service) delete(ctx context.Context, at front.Address, k *known) error {
+func (s *Service) delete(ctx context.Context, at api.Address, k *known) error {
 	if err := s.Session.Delete(ctx, k.id); err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (s *Service) delete(ctx context.Context, at front.Address, k *known) error 
 }
 
 // forgetDeleted drops what is known of a stream, and wakes its followers.
-func (s *Service) forgetDeleted(at front.Address, k *known) {
+func (s *Service) forgetDeleted(at api.Address, k *known) {
 	s.forget(at)
 	for class := range core.Class(core.Classes) {
 		if star := s.Star(class); star != nil {

@@ -9,19 +9,19 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
-var _ front.Tails = (*Service)(nil)
+var _ api.Tails = (*Service)(nil)
 
-// Origin implements front.Tails.
+// Origin implements api.Tails.
 func (s *Service) Origin() (cluster string, generation uint32) { return s.Session.Origin() }
 
-// ListTails implements front.Tails. It opens no stream, and writes nothing.
+// ListTails implements api.Tails. It opens no stream, and writes nothing.
 func (s *Service) ListTails(ctx context.Context, basin string, l s2.List, which s2.Tails) (page []s2.StreamTail, more bool, err error) {
-	defer func() { err = tell(err, front.ToRead, "list the streams of basin %s", basin) }()
+	defer func() { err = tell(err, api.ToRead, "list the streams of basin %s", basin) }()
 	if _, err := s.basin(ctx, basin); err != nil {
 		return nil, false, err
 	}

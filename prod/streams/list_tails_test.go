@@ -14,7 +14,7 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/memstores"
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -48,7 +48,7 @@ func TestCurrentTailsHaveUnabsorbedRecordsAndWriteNothing(t *testing.T) {
 		for name, leader := range map[string]*Service{"one": a, "two": a, "of-the-dead": b} {
 			f.create(leader, name, s2.StreamConfig{})
 			for range 3 {
-				f.mustAppend(f.open(leader, name, front.ToAppend), text("x"), text("y"))
+				f.mustAppend(f.open(leader, name, api.ToAppend), text("x"), text("y"))
 			}
 		}
 		f.create(b, "unused", s2.StreamConfig{})
@@ -73,7 +73,7 @@ func TestCurrentTailsMissNothingThatIsAbsorbedMeanwhile(t *testing.T) {
 			s, _ := f.service("a")
 			for _, name := range []string{"deleted", "kept"} {
 				f.create(s, name, s2.StreamConfig{})
-				f.mustAppend(f.open(s, name, front.ToAppend), text("x"))
+				f.mustAppend(f.open(s, name, api.ToAppend), text("x"))
 			}
 			var reads atomic.Int64
 			f.stores.BeforeMetaRequest(func(op *core.Op) {
@@ -81,7 +81,7 @@ func TestCurrentTailsMissNothingThatIsAbsorbedMeanwhile(t *testing.T) {
 				if !isOfList || reads.Add(1) != before {
 					return
 				}
-				if err := s.DeleteStream(t.Context(), front.Address{Basin: basinName, Stream: "deleted"}, ""); err != nil {
+				if err := s.DeleteStream(t.Context(), api.Address{Basin: basinName, Stream: "deleted"}, ""); err != nil {
 					t.Error(err)
 				}
 				time.Sleep(1500 * time.Millisecond)
@@ -100,7 +100,7 @@ func TestCurrentTailsAreRefusedWhileTheBucketIsDown(t *testing.T) {
 		f := newFleet(t, absorbsLate)
 		s, _ := f.service("a")
 		f.create(s, "s", s2.StreamConfig{})
-		f.mustAppend(f.open(s, "s", front.ToAppend), text("x"))
+		f.mustAppend(f.open(s, "s", api.ToAppend), text("x"))
 		end := f.stores.Inject(memstores.StoreDown)
 		if w := f.serveHTTP(s, "GET", "?tails=current", ""); w.Code != http.StatusServiceUnavailable {
 			t.Errorf("%d %s", w.Code, w.Body)
@@ -120,7 +120,7 @@ func TestCurrentTailsReadThreeRowsForEachStream(t *testing.T) {
 		for i := range streams {
 			name := fmt.Sprint("s", i)
 			f.create(s, name, s2.StreamConfig{})
-			want[name] = f.mustAppend(f.open(s, name, front.ToAppend), text("x")).Tail.SeqNum
+			want[name] = f.mustAppend(f.open(s, name, api.ToAppend), text("x")).Tail.SeqNum
 		}
 		var reads atomic.Int64
 		f.stores.BeforeMetaRequest(func(*core.Op) { reads.Add(1) })
@@ -136,7 +136,7 @@ func TestAReadCanLeaveAnIdleStreamWithoutALeader(t *testing.T) {
 		f := newFleet(t, func(d *core.Dials) { d.AbsorbEvery = 1000 })
 		old, stopped := f.service("a")
 		f.create(old, "s", s2.StreamConfig{})
-		f.mustAppend(f.open(old, "s", front.ToAppend), text("x"), text("y"))
+		f.mustAppend(f.open(old, "s", api.ToAppend), text("x"), text("y"))
 		if err := stopped.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +148,7 @@ func TestAReadCanLeaveAnIdleStreamWithoutALeader(t *testing.T) {
 		for _, leavesIdle := range []bool{true, false} {
 			r, w := httptest.NewRequest("GET", "http://127.0.0.1/v1/streams/s/records?seq_num=0&count=2", nil), httptest.NewRecorder()
 			r.Header = http.Header{"S2-Basin": {basinName}, "Accept": {"text/plain"}, s2.LeaveIdleHeader: {fmt.Sprint(leavesIdle)}}
-			front.New(front.Config{Service: s, Stars: f.transport}).ServeHTTP(w, r)
+			api.New(api.Config{Service: s, Stars: f.transport}).ServeHTTP(w, r)
 			if w.Body.String() != "x\ny\n" || star.Leads(id) == leavesIdle {
 				t.Errorf("with %s %t: %d %q, and the stream is led: %t", s2.LeaveIdleHeader, leavesIdle, w.Code, w.Body, star.Leads(id))
 			}

@@ -21,8 +21,8 @@ import (
 	"nova/core"
 	"nova/internal/model"
 	"nova/internal/testkit/tier"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
@@ -50,7 +50,7 @@ func testHTTPAgainstTheModel(t *testing.T) {
 	auditor, err := f.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
 	must(t, err)
 	defer auditor.Kill()
-	url, _ := f.stores.Serve(front.New(front.Config{Service: service}))
+	url, _ := f.stores.Serve(api.New(api.Config{Service: service}))
 
 	histories := 0
 	// The wrapper hides t.Deadline, which a bubble forbids.

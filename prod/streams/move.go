@@ -11,11 +11,11 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/prod/api"
+	"nova/prod/api/resolve"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/internal/inuse"
-	"nova/prod/internal/resolve"
-	"nova/prod/internal/roster"
+	"nova/prod/roster"
 	"nova/prod/s2"
 )
 
@@ -208,6 +208,6 @@ func (s *Service) hasEnded(ctx context.Context, of serve.Leader) bool {
 	return err == nil && !open
 }
 
-func (k *known) address() front.Address {
-	return front.Address{Basin: k.stream.Bucket, Stream: k.stream.Name}
+func (k *known) address() api.Address {
+	return api.Address{Basin: k.stream.Bucket, Stream: k.stream.Name}
 }

@@ -8,13 +8,13 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/prod/api"
+	"nova/prod/api/resolve"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/resolve"
 )
 
 // Resolve finds a stream, and has a star of this process lead it unless another one does.
-func (s *Service) Resolve(ctx context.Context, q resolve.Request) (front.Stream, *resolve.Destination, error) {
+func (s *Service) Resolve(ctx context.Context, q resolve.Request) (api.Stream, *resolve.Destination, error) {
 	arrived := time.Now()
 	open, err := s.findAndOpen(ctx, &q)
 	if to, ok := errors.AsType[elsewhere](err); ok {
@@ -39,7 +39,7 @@ var errReadRows = errors.New("the stream's rows must be read")
 
 // findAndOpen tries a shortcut, and otherwise reads the stream's rows.
 func (s *Service) findAndOpen(ctx context.Context, q *resolve.Request) (open *stream, err error) {
-	if q.Purpose == front.ToAppend && len(s.Roster.View().Self.Failing) > 0 {
+	if q.Purpose == api.ToAppend && len(s.Roster.View().Self.Failing) > 0 {
 		var cancel context.CancelFunc // The lookup may wait for a bucket that another server reaches.
 		ctx, cancel = context.WithTimeout(ctx, s.openTimeout())
 		defer cancel()
@@ -62,7 +62,7 @@ func (s *Service) findAndOpen(ctx context.Context, q *resolve.Request) (open *st
 		}
 	}
 	err = tell(err, q.Purpose, "open stream %s/%s", q.At.Basin, q.At.Stream)
-	if q.Purpose == front.ToAppend {
+	if q.Purpose == api.ToAppend {
 		err = s.orRetry(ctx, q.At, k, err)
 	}
 	return nil, err
@@ -71,10 +71,10 @@ func (s *Service) findAndOpen(ctx context.Context, q *resolve.Request) (open *st
 // openKnown is the shortcut for an append, a tail, or a read of a stream that was just written. The
 // star checks for all three that the stream is not deleted.
 func (s *Service) openKnown(ctx context.Context, q *resolve.Request, k *known) (*stream, error) {
-	if q.Purpose == front.ToAppend {
+	if q.Purpose == api.ToAppend {
 		return s.openKnownToAppend(ctx, q, k)
 	}
-	forTail := q.Purpose == front.ToRead && q.OnlyTail && s.unchanged(ctx, k)
+	forTail := q.Purpose == api.ToRead && q.OnlyTail && s.unchanged(ctx, k)
 	forRead := q.Read != nil && knowsTrims(s.Star(k.stream.Class), k)
 	if (!forTail && !forRead) || s.admit(core.RefuseAppends) != nil {
 		return nil, errReadRows

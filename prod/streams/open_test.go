@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nova/prod/front"
-	"nova/prod/internal/resolve"
+	"nova/prod/api"
+	"nova/prod/api/resolve"
 	"nova/prod/s2"
 )
 
@@ -22,11 +22,11 @@ func testAReadOfRecentRecordsNeedsOnlyTheTail(t *testing.T) {
 	b, _ := f.service("b")
 	f.eventually("notices exist", func() bool { return a.recentNotices(t.Context()).Rev != 0 })
 	f.create(a, "x", s2.StreamConfig{})
-	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"), text("two"))
+	f.mustAppend(f.open(a, "x", api.ToAppend), text("one"), text("two"))
 	id := a.cached(atX).id
 	read := func() (bodies []string, readsRows bool) {
 		before := a.cached(atX)
-		open, _, err := a.Resolve(t.Context(), resolve.Request{At: atX, Purpose: front.ToRead, Intent: resolve.Intent{Read: &s2.Read{}}})
+		open, _, err := a.Resolve(t.Context(), resolve.Request{At: atX, Purpose: api.ToRead, Intent: resolve.Intent{Read: &s2.Read{}}})
 		must(t, err)
 		defer open.Close()
 		return f.read(open, 0), a.cached(atX) != before

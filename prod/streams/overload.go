@@ -4,9 +4,9 @@ import (
 	"sync"
 	"time"
 
-	"nova/prod/front"
-	"nova/prod/internal/resolve"
-	"nova/prod/internal/tenant"
+	"nova/prod/access/tenant"
+	"nova/prod/api"
+	"nova/prod/api/resolve"
 	"nova/prod/s2"
 )
 
@@ -59,7 +59,7 @@ func (s *Service) beginLookup(sender tenant.ID) (end func(), err error) {
 
 // unlessOverloaded runs what finds or creates a stream, and counts it among the lookups.
 func (s *Service) unlessOverloaded(q *resolve.Request, find func() (*known, error)) (*known, error) {
-	if q.Purpose == front.ToAppend {
+	if q.Purpose == api.ToAppend {
 		end, err := s.beginLookup(q.Sender())
 		if err != nil {
 			return nil, err

@@ -7,33 +7,33 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
 // OfPast returns the service that reads a cluster's past. Its streams show no retention and no
 // delete-on-empty, so that a copy of them stays.
-func OfPast(p *daemon.Past) front.Service {
+func OfPast(p *daemon.Past) api.Service {
 	s := New(p.Session, func(core.Class) *daemon.Star { return nil })
 	return pastService{s, s, s, p}
 }
 
 // pastService embeds only interfaces, so that the front finds none of the optional ones that need a star.
 type pastService struct {
-	front.Basins
-	front.Streams
+	api.Basins
+	api.Streams
 	rows *Service
 	past *daemon.Past
 }
 
-func (p pastService) StreamConfig(ctx context.Context, at front.Address) (s2.StreamConfig, error) {
+func (p pastService) StreamConfig(ctx context.Context, at api.Address) (s2.StreamConfig, error) {
 	c, err := p.rows.StreamConfig(ctx, at)
 	c.RetentionPolicy, c.DeleteOnEmpty = &s2.RetentionPolicy{}, &s2.DeleteOnEmpty{}
 	return c, err
 }
 
-func (p pastService) Resolve(ctx context.Context, q front.Request) (front.Stream, *front.Destination, error) {
+func (p pastService) Resolve(ctx context.Context, q api.Request) (api.Stream, *api.Destination, error) {
 	k, err := p.rows.standing(ctx, q.At)
 	var rows []core.Row
 	if err == nil {
@@ -44,7 +44,7 @@ func (p pastService) Resolve(ctx context.Context, q front.Request) (front.Stream
 		end, err = format.DecodeWriter(rows[0].Val)
 	}
 	if err != nil {
-		return nil, nil, tell(err, front.ToRead, "open stream %s/%s", q.At.Basin, q.At.Stream)
+		return nil, nil, tell(err, api.ToRead, "open stream %s/%s", q.At.Basin, q.At.Stream)
 	}
 	return &pastStream{&stream{service: p.rows, at: q.At, known: k}, end, p.past}, nil, nil
 }
@@ -56,17 +56,17 @@ type pastStream struct {
 	past *daemon.Past
 }
 
-func (s *pastStream) ID() string                              { return s.open.ID() }
-func (s *pastStream) Cipher() string                          { return s.open.Cipher() }
-func (s *pastStream) Config() s2.StreamConfig                 { return s2.StreamConfig{} }
-func (s *pastStream) LastBatch() func() bool                  { return func() bool { return false } }
-func (s *pastStream) Expect(_, _ uint64)                      {}
-func (s *pastStream) Keep()                                   {}
-func (s *pastStream) Close()                                  {}
-func (s *pastStream) Appender(context.Context) front.Appender { return s }
+func (s *pastStream) ID() string                            { return s.open.ID() }
+func (s *pastStream) Cipher() string                        { return s.open.Cipher() }
+func (s *pastStream) Config() s2.StreamConfig               { return s2.StreamConfig{} }
+func (s *pastStream) LastBatch() func() bool                { return func() bool { return false } }
+func (s *pastStream) Expect(_, _ uint64)                    {}
+func (s *pastStream) Keep()                                 {}
+func (s *pastStream) Close()                                {}
+func (s *pastStream) Appender(context.Context) api.Appender { return s }
 
 // Add refuses, with the fencing token: that is how a copy asks for it.
-func (s *pastStream) Add(context.Context, *s2.AppendInput) (front.Promise, error) {
+func (s *pastStream) Add(context.Context, *s2.AppendInput) (api.Promise, error) {
 	return nil, &s2.FencingTokenMismatch{Token: s.end.Token}
 }
 
@@ -99,7 +99,7 @@ func (s *pastStream) Read(ctx context.Context, next uint64, take func(s2.RawReco
 		case isTrimmed:
 			next = min(trimmed.First, tail.SeqNum)
 		case err != nil:
-			return next, nil, tell(err, front.ToRead, "read stream %s/%s", s.open.at.Basin, s.open.at.Stream)
+			return next, nil, tell(err, api.ToRead, "read stream %s/%s", s.open.at.Basin, s.open.at.Stream)
 		case next == before:
 			return next, nil, s2.Errorf(s2.CodeStorage, "no ref names record %d, and the stream ends at %d", next, tail.SeqNum)
 		}

@@ -9,7 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/front"
+	"nova/prod/api"
 )
 
 const (
@@ -45,7 +45,7 @@ type ending struct {
 	epoch uint64 // 0: whichever is met next
 }
 
-var _ front.Peers = (*Service)(nil)
+var _ api.Peers = (*Service)(nil)
 
 // stars returns the registered stars.
 func (s *Service) stars(ctx context.Context) (map[string]format.Star, error) {

@@ -12,9 +12,9 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/prod/front"
-	"nova/prod/internal/resolve"
-	"nova/prod/internal/roster"
+	"nova/prod/api"
+	"nova/prod/api/resolve"
+	"nova/prod/roster"
 )
 
 const (
@@ -57,7 +57,7 @@ func (s *Service) candidates(view *roster.View, stars map[string]format.Star, cl
 
 // preferredStar chooses a stream's star by rendezvous hashing: all servers choose the same, and a star that
 // comes or goes changes the choice for its own share only.
-func preferredStar(among []candidate, at front.Address) (preferred candidate) {
+func preferredStar(among []candidate, at api.Address) (preferred candidate) {
 	name := fnv.New64a()
 	_, _ = name.Write([]byte(at.Basin + "/" + at.Stream)) // A hash takes everything.
 	var best uint64
@@ -103,7 +103,7 @@ func (s *Service) places(ctx context.Context, try resolve.Try) bool {
 
 // place returns an elsewhere if another server should lead a stream that has no leader. last
 // names the star that has led it. That one is asked first, since it may only have begun a new chain.
-func (s *Service) place(ctx context.Context, try resolve.Try, at front.Address, class core.Class, last string) error {
+func (s *Service) place(ctx context.Context, try resolve.Try, at api.Address, class core.Class, last string) error {
 	if !s.places(ctx, try) {
 		return nil
 	}

@@ -6,8 +6,8 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/prod/front"
-	"nova/prod/internal/roster"
+	"nova/prod/api"
+	"nova/prod/roster"
 )
 
 func TestHomesAreEvenAndStable(t *testing.T) {
@@ -19,7 +19,7 @@ func TestHomesAreEvenAndStable(t *testing.T) {
 	for _, pattern := range []string{"%d", "load/%d", "users/%06d/events", "run-%x"} {
 		shares := map[string]int{}
 		for i := range 600 {
-			at := front.Address{Basin: "nova-default", Stream: fmt.Sprintf(pattern, i)}
+			at := api.Address{Basin: "nova-default", Stream: fmt.Sprintf(pattern, i)}
 			preferred := preferredStar(three, at)
 			shares[preferred.name]++
 			if preferred != three[2] && preferred != preferredStar(three[:2], at) {

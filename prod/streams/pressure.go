@@ -7,7 +7,7 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/prod/daemon"
-	"nova/prod/internal/pressure"
+	"nova/prod/pressure"
 	"nova/prod/s2"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/prod/access/tenant"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -44,13 +44,13 @@ func testBackPressureKeepsAReserve(t *testing.T) {
 	}
 	f.create(s, "kept", s2.StreamConfig{})
 	f.create(s, "deleted", s2.StreamConfig{})
-	stream := f.open(s, "kept", front.ToAppend)
+	stream := f.open(s, "kept", api.ToAppend)
 
 	fill(core.RefuseCreates)
 	if _, err := s.CreateStream(t.Context(), basinName, s2.CreateStream{Stream: "new"}, ""); !isRateLimited(err) {
 		t.Errorf("create: %v", err)
 	}
-	if _, made, err := s.EnsureStream(t.Context(), front.Address{Basin: basinName, Stream: "kept"}, s2.StreamConfig{}); err != nil || made != front.Noop {
+	if _, made, err := s.EnsureStream(t.Context(), api.Address{Basin: basinName, Stream: "kept"}, s2.StreamConfig{}); err != nil || made != api.Noop {
 		t.Errorf("ensure a stream that exists: %v, %v", made, err)
 	}
 	f.mustAppend(stream, text("a"))
@@ -65,11 +65,11 @@ func testBackPressureKeepsAReserve(t *testing.T) {
 	if _, err := f.append(stream, trimRecord(1), text("refused")); !isRateLimited(err) {
 		t.Errorf("append: %v", err)
 	}
-	if got := f.read(f.open(s, "kept", front.ToRead), 0); !slices.Equal(got, []string{"a"}) {
+	if got := f.read(f.open(s, "kept", api.ToRead), 0); !slices.Equal(got, []string{"a"}) {
 		t.Errorf("read %q", got)
 	}
 	f.mustAppend(stream, trimRecord(1))
-	if err := s.DeleteStream(t.Context(), front.Address{Basin: basinName, Stream: "deleted"}, ""); err != nil {
+	if err := s.DeleteStream(t.Context(), api.Address{Basin: basinName, Stream: "deleted"}, ""); err != nil {
 		t.Error(err)
 	}
 
@@ -95,16 +95,16 @@ func testAppendsDoNotQueueBehindSlowLookups(t *testing.T) {
 		must(t, err)
 		ends = append(ends, end)
 	}
-	if _, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "absent"}, front.ToAppend); isRateLimited(err) {
+	if _, err := b.Open(t.Context(), api.Address{Basin: basinName, Stream: "absent"}, api.ToAppend); isRateLimited(err) {
 		t.Error("a burst alone counts as an overload")
 	}
 	time.Sleep(600*time.Millisecond + changeRequests*b.Session.UnloadedStoreLatency())
 	ends[0]()
-	if _, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "s"}, front.ToAppend); !isRateLimited(err) {
+	if _, err := b.Open(t.Context(), api.Address{Basin: basinName, Stream: "s"}, api.ToAppend); !isRateLimited(err) {
 		t.Errorf("behind many slow lookups: %v", err)
 	}
 	ends[1]()
-	f.mustAppend(f.open(b, "s", front.ToAppend), text("a"))
+	f.mustAppend(f.open(b, "s", api.ToAppend), text("a"))
 }
 
 // A reader without a leader sees a slot before its append is answered. So an append that finds its
@@ -120,9 +120,9 @@ func testAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
 	a, _ := f.service("a")
 	b, _ := f.service("b")
 	f.create(a, "s", s2.StreamConfig{})
-	open := f.open(a, "s", front.ToAppend).(*stream)
+	open := f.open(a, "s", api.ToAppend).(*stream)
 	f.mustAppend(open, text("a"))
-	if err := b.DeleteStream(t.Context(), front.Address{Basin: basinName, Stream: "s"}, ""); err != nil {
+	if err := b.DeleteStream(t.Context(), api.Address{Basin: basinName, Stream: "s"}, ""); err != nil {
 		t.Fatal(err)
 	}
 	pending, err := open.star.Appender(open.known.id).Add(t.Context(), daemon.Batch{Records: []s2.SequencedRecord{{Record: text("b").Record}}})
@@ -134,7 +134,7 @@ func testAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
 	}
 	a.Session.Pressure().NoteFull()
 	_, err = a.await(t.Context(), pending)
-	if !s2.Undecided(open.tell(err, front.ToAppend, "append to")) {
+	if !s2.Undecided(open.tell(err, api.ToAppend, "append to")) {
 		t.Errorf("with etcd full: %v", err)
 	}
 }
@@ -151,25 +151,25 @@ func testReadsWorkWhileEtcdIsFull(t *testing.T) {
 	var want []string
 	for i := range f.cluster.Dials.SettleBatch + 5 { // One batch is absorbed.
 		want = append(want, fmt.Sprint(i))
-		f.mustAppend(f.open(a, "s", front.ToAppend), text(want[i]))
+		f.mustAppend(f.open(a, "s", api.ToAppend), text(want[i]))
 	}
 	f.stores.SetNoSpace(true)
 	f.eventually("the alarm is seen", a.Session.Pressure().Full)
 	for _, s := range []*Service{a, b} {
-		if got := f.read(f.open(s, "s", front.ToRead), 0); !slices.Equal(got, want) {
+		if got := f.read(f.open(s, "s", api.ToRead), 0); !slices.Equal(got, want) {
 			t.Errorf("read %q", got)
 		}
-		if got := f.read(f.open(s, "empty", front.ToRead), 0); len(got) > 0 {
+		if got := f.read(f.open(s, "empty", api.ToRead), 0); len(got) > 0 {
 			t.Errorf("read %q", got)
 		}
-		if _, err := f.append(f.open(s, "s", front.ToAppend), text("refused")); !isRateLimited(err) {
+		if _, err := f.append(f.open(s, "s", api.ToAppend), text("refused")); !isRateLimited(err) {
 			t.Errorf("append: %v", err)
 		}
 		star.Kill()
 	}
 	f.stores.SetNoSpace(false)
 	f.eventually("appends resume", func() bool {
-		stream, err := b.Open(t.Context(), front.Address{Basin: basinName, Stream: "s"}, front.ToAppend)
+		stream, err := b.Open(t.Context(), api.Address{Basin: basinName, Stream: "s"}, api.ToAppend)
 		if err != nil {
 			return false
 		}

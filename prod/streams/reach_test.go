@@ -17,7 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -128,9 +128,9 @@ func issueAll(t *testing.T, s *Service) (all []holder) {
 			all = append(all, holder{TokenInfo: s2.TokenInfo{ID: fmt.Sprint("holder ", op, " ", kind), Scope: scope, AutoPrefixStreams: kind == "auto-prefix"}})
 		}
 	}
-	for _, may := range []front.Operation{front.MayRead, front.MayAppend, front.MayManage} {
-		for _, right := range []front.Right{{Basin: "*"}, {Basin: basinName, Prefix: "t/"}, {Basin: "*", Prefix: "u/"}} {
-			right.May = []front.Operation{may}
+	for _, may := range []api.Operation{api.MayRead, api.MayAppend, api.MayManage} {
+		for _, right := range []api.Right{{Basin: "*"}, {Basin: basinName, Prefix: "t/"}, {Basin: "*", Prefix: "u/"}} {
+			right.May = []api.Operation{may}
 			all = append(all, holder{TokenInfo: s2.TokenInfo{ID: fmt.Sprint("holder ", right), Scope: right.Scope()}})
 		}
 	}
@@ -154,7 +154,7 @@ type stage struct {
 	rows     map[string]string // at that revision
 }
 
-var onStage = front.Address{Basin: basinName, Stream: target}
+var onStage = api.Address{Basin: basinName, Stream: target}
 
 // look returns the rows that requests can change. Stars change the others in their own time.
 func (g *stage) look() map[string]string {
@@ -192,7 +192,7 @@ func (g *stage) set(to setting) {
 		g.create(s, target, s2.StreamConfig{})
 	}
 	if to >= aRecord {
-		g.mustAppend(g.open(s, target, front.ToAppend), text("first"))
+		g.mustAppend(g.open(s, target, api.ToAppend), text("first"))
 	}
 	if to >= aToken {
 		_, err := s.IssueToken(ctx, s2.TokenInfo{ID: target}, nil)
@@ -228,7 +228,7 @@ func (g *stage) changes(route string, in setting, before map[string]string) (pat
 	if !strings.HasSuffix(route, "/records") && g.s.Star(core.Standard).Acknowledged(named.ID).Next <= from {
 		return patterns // This saves thousands of reads.
 	}
-	_, _, err := g.open(g.s, target, front.ToRead).Read(g.t.Context(), from, func(r s2.RawRecord) bool {
+	_, _, err := g.open(g.s, target, api.ToRead).Read(g.t.Context(), from, func(r s2.RawRecord) bool {
 		verb := "append to"
 		if command, ok := r.Command(); ok {
 			verb = command.Name
@@ -274,10 +274,10 @@ func TestATokenChangesOnlyWhatItsDescriptionSays(t *testing.T) {
 }
 
 func testATokenChangesOnlyWhatItsDescriptionSays(t *testing.T) {
-	table, all := attempts(t), front.Routes()
+	table, all := attempts(t), api.Routes()
 	g := &stage{fleet: newFleet(t)}
 	g.s, _ = g.service("one")
-	api, holders := front.New(front.Config{Service: g.s}), issueAll(t, g.s)
+	api, holders := api.New(api.Config{Service: g.s}), issueAll(t, g.s)
 	for _, route := range all {
 		if table[route] == nil {
 			t.Errorf("the route %s has no attempt", route)

@@ -3,14 +3,14 @@ package streams
 import (
 	"context"
 
-	"nova/prod/front"
-	"nova/prod/internal/resolve"
-	"nova/prod/internal/unfinished"
+	"nova/prod/api"
+	"nova/prod/api/resolve"
+	"nova/prod/api/unfinished"
 	"nova/prod/s2"
 )
 
-// ForRecovery implements front.Recoveries.
-func (s *Service) ForRecovery(key string) front.Service {
+// ForRecovery implements api.Recoveries.
+func (s *Service) ForRecovery(key string) api.Service {
 	return recoveryService{s, unfinished.MarkOf(key)}
 }
 
@@ -22,7 +22,7 @@ type recoveryService struct {
 
 func (s recoveryService) CreateStream(ctx context.Context, basin string, r s2.CreateStream, _ string) (s2.StreamInfo, error) {
 	info, err := s.createStream(ctx, basin, r, createRequest{name: string(s.mark)})
-	return info, tell(err, front.ToRead, "create stream %s/%s", basin, r.Stream)
+	return info, tell(err, api.ToRead, "create stream %s/%s", basin, r.Stream)
 }
 
 func (s recoveryService) CreateBasin(ctx context.Context, r s2.CreateBasin, _ string) (s2.BasinInfo, error) {
@@ -32,7 +32,7 @@ func (s recoveryService) CreateBasin(ctx context.Context, r s2.CreateBasin, _ st
 // streamChange makes a stream's new configuration of its old one.
 type streamChange = func(s2.StreamConfig) (s2.StreamConfig, error)
 
-func (s recoveryService) ChangeStream(ctx context.Context, at front.Address, change streamChange) (s2.StreamConfig, error) {
+func (s recoveryService) ChangeStream(ctx context.Context, at api.Address, change streamChange) (s2.StreamConfig, error) {
 	return s.changeStream(ctx, at, s.mark, change)
 }
 
@@ -49,7 +49,7 @@ func (s recoveryService) ChangeBasin(
 		return err == nil, err
 	})
 	if err != nil {
-		return s2.BasinConfig{}, tell(err, front.ToRead, "open basin %s", name)
+		return s2.BasinConfig{}, tell(err, api.ToRead, "open basin %s", name)
 	}
 	return b.config, nil
 }

@@ -17,7 +17,7 @@ import (
 	"nova/internal/wait"
 	"nova/prod/daemon"
 	"nova/prod/s2"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // A basin is deleted, removed and created again, here and by other servers, while concurrent requests for its row are
@@ -83,7 +83,7 @@ func newBasinSeed(c *steptest.Case) *basinSeed {
 	s.meta = memstores.NewTable(&dials, s.call)
 	config := daemon.Config{
 		Meta: s.meta, Dials: dials, Log: c.Logger(), Unprobed: true, Buckets: [core.Classes][]string{{"std"}, {"std"}},
-		S3: s3store.Config{Backend: &memstores.Directory{Name: "std", Call: steptest.Caller[core.Reply](c), Objects: map[string]string{}}},
+		S3: store.Config{Backend: &memstores.Directory{Name: "std", Call: steptest.Caller[core.Reply](c), Objects: map[string]string{}}},
 	}
 	_, err := daemon.Init(c.Context(), config, daemon.InitOptions{Name: "test"})
 	must(c, err)

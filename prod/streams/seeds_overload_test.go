@@ -20,11 +20,11 @@ import (
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
 	"nova/internal/wait"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/exec"
-	"nova/prod/front"
+	"nova/prod/driver"
 	"nova/prod/s2"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Clients append concurrently while every call to the metastore is slow. Some leave early, and another
@@ -56,7 +56,7 @@ func TestSeedsOfASlowMetastore(t *testing.T) {
 		}
 		clients.Go(func() {
 			strict := s2.StreamConfig{Timestamping: &s2.Timestamping{Mode: new(s2.ClientRequire)}}
-			_, _, err := New(s.Session, s.Star).EnsureStream(c.Context(), front.Address{Basin: basinName, Stream: "2"}, strict)
+			_, _, err := New(s.Session, s.Star).EnsureStream(c.Context(), api.Address{Basin: basinName, Stream: "2"}, strict)
 			time.Sleep(knownFor + time.Millisecond)
 			if status := s.append(c.Context(), basinName, "2"); err != nil || status != http.StatusUnprocessableEntity {
 				c.Errorf("a reconfiguration must bind the batches that arrive a second later: status %d, %v", status, err)
@@ -118,7 +118,7 @@ type countingTable struct {
 	reads *atomic.Int64
 }
 
-func (t countingTable) Session(core.Ms, *slog.Logger) (exec.Session, error) { return t, nil }
+func (t countingTable) Session(core.Ms, *slog.Logger) (driver.Session, error) { return t, nil }
 
 func (t countingTable) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	for _, key := range keys {
@@ -134,7 +134,7 @@ func newSlowServer(t rapid.TB) (_ *slowServer, stop func()) {
 	config := daemon.Config{
 		Meta: countingTable{memstores.NewTable(&dials, s.call), &s.streamReads}, Dials: dials,
 		Log: slog.New(slog.DiscardHandler), Unprobed: true, Buckets: [core.Classes][]string{{"std"}, {"std"}},
-		S3: s3store.Config{Backend: &memstores.Directory{Name: "std", Call: s.call, Objects: map[string]string{}}},
+		S3: store.Config{Backend: &memstores.Directory{Name: "std", Call: s.call, Objects: map[string]string{}}},
 	}
 	_, err := daemon.Init(ctx, config, daemon.InitOptions{Name: "test"})
 	must(t, err)
@@ -146,7 +146,7 @@ func newSlowServer(t rapid.TB) (_ *slowServer, stop func()) {
 	must(t, err)
 	time.Sleep(time.Second) // The star enables the notices.
 	s.Service = New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
-	s.handler = front.New(front.Config{Service: s.Service, Log: config.Log})
+	s.handler = api.New(api.Config{Service: s.Service, Log: config.Log})
 	for _, basin := range []string{basinName, quietBasin} {
 		_, _, err := s.EnsureBasin(ctx, basin, s2.EnsureBasin{Config: &s2.BasinConfig{CreateStreamOnAppend: true}})
 		must(t, err)

@@ -8,7 +8,7 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/steptest"
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -138,9 +138,9 @@ func (s *seed) append() {
 
 // heldSession is a session of appends that stays open during other requests.
 type heldSession struct {
-	front.Stream
-	front.Appender
-	at    front.Address
+	api.Stream
+	api.Appender
+	at    api.Address
 	model *modelStream
 }
 
@@ -148,7 +148,7 @@ type heldSession struct {
 func (s *seed) useSession() {
 	for _, service := range s.services {
 		if _, m := s.current(); s.held == nil && m.exists && s.percent == 0 {
-			if open, err := service.Open(s.Context(), s.at, front.ToAppend); err == nil {
+			if open, err := service.Open(s.Context(), s.at, api.ToAppend); err == nil {
 				s.held = &heldSession{open, open.Appender(s.Context()), s.at, m}
 				if info, _ := s.stored(); open.ID() != fmt.Sprint(info.ID) { // The server has yet to notice the deletion.
 					s.held.model = nil

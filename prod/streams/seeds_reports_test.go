@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"nova/internal/testkit/steptest"
-	"nova/prod/internal/tenant"
-	"nova/prod/internal/usage"
+	"nova/prod/access/tenant"
 	"nova/prod/s2"
+	"nova/prod/usage"
 )
 
 // checkTails requires that a list has each stream's id, and an end between that of its refs before and its tail.

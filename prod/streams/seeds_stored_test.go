@@ -21,13 +21,13 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
+	"nova/prod/access"
+	"nova/prod/access/tenant"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/access"
-	"nova/prod/internal/tenant"
-	"nova/prod/internal/usage"
 	"nova/prod/s2"
-	"nova/prod/s3store"
+	"nova/prod/store"
+	"nova/prod/usage"
 )
 
 // A tenant appends, empties and deletes streams, while an auditor rewrites them. Its stored bytes and those of its
@@ -95,7 +95,7 @@ func (s *storingSeed) start() (stop func()) {
 	config := daemon.Config{
 		Meta: memstores.NewTable(&dials, call), Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
 		Buckets: [core.Classes][]string{{"std"}, {"std"}},
-		S3:      s3store.Config{Backend: &memstores.Directory{Name: "std", Call: call, Objects: map[string]string{}}},
+		S3:      store.Config{Backend: &memstores.Directory{Name: "std", Call: call, Objects: map[string]string{}}},
 	}
 	_, err := daemon.Init(s.Context(), config, daemon.InitOptions{Name: "test"})
 	s.must(err)
@@ -114,8 +114,8 @@ func (s *storingSeed) start() (stop func()) {
 	s.must(err)
 	tenants := &access.Tenants{}
 	measure := func(ctx context.Context, id tenant.ID) (int64, error) { return usage.MeasureTenant(ctx, s.cluster, id) }
-	tenants.Limit(s.Context(), front.TenantLimits{StoredBytes: s.limit}, measure, nil)
-	s.handler = front.New(front.Config{Service: service, Tenants: tenants, Log: config.Log})
+	tenants.Limit(s.Context(), api.TenantLimits{StoredBytes: s.limit}, measure, nil)
+	s.handler = api.New(api.Config{Service: service, Tenants: tenants, Log: config.Log})
 	return func() {
 		star.Kill()
 		auditor.Kill()

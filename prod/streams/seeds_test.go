@@ -19,11 +19,11 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
+	"nova/prod/access"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/access"
 	"nova/prod/s2"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Clients use basins, streams and tokens through two servers, one request at a time.
@@ -110,7 +110,7 @@ type seed struct {
 	faulty, recovers  bool  // the case has faults; and recoveries
 	limited           bool  // a tenant may create one stream a minute
 	percent           int64 // of the metastore that is in use
-	at                front.Address
+	at                api.Address
 	basins            map[string]*modelBasin
 	tokens            map[string]*modelToken
 	scopes            map[[2]string]bool // the names that a list has covered, and its scope
@@ -119,7 +119,7 @@ type seed struct {
 }
 
 func newSeed(c *steptest.Case) *seed {
-	s := &seed{Case: c, at: front.Address{Basin: basinName, Stream: "a"}, basins: map[string]*modelBasin{}, tokens: map[string]*modelToken{}}
+	s := &seed{Case: c, at: api.Address{Basin: basinName, Stream: "a"}, basins: map[string]*modelBasin{}, tokens: map[string]*modelToken{}}
 	s.scopes = map[[2]string]bool{}
 	s.faulty, s.recovers, s.limited = !s.rarely("no faults"), s.rarely("recoveries"), s.rarely("tenants are limited")
 	return s
@@ -135,7 +135,7 @@ func (s *seed) start() (stop func()) {
 	s.meta = memstores.NewTable(&dials, s.call)
 	config := daemon.Config{
 		Meta: s.meta, Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true, Buckets: [core.Classes][]string{{"std"}, {"std"}},
-		S3: s3store.Config{Backend: &memstores.Directory{Name: "std", Call: s.call, Objects: map[string]string{}}},
+		S3: store.Config{Backend: &memstores.Directory{Name: "std", Call: s.call, Objects: map[string]string{}}},
 	}
 	_, err := daemon.Init(s.Context(), config, daemon.InitOptions{Name: "test"})
 	must(s, err)
@@ -152,14 +152,14 @@ func (s *seed) start() (stop func()) {
 		must(s, err)
 		s.services[i] = New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
 		s.services[i].Limits = limits
-		c := front.Config{Service: s.services[i], Stars: s, Headers: s, Tenants: &s.tenants[i], Log: slog.New(slog.NewTextHandler(auditLog{s}, nil))}
+		c := api.Config{Service: s.services[i], Stars: s, Headers: s, Tenants: &s.tenants[i], Log: slog.New(slog.NewTextHandler(auditLog{s}, nil))}
 		if s.rarely("another program embeds the service") {
 			c.Service = struct{ *Service }{s.services[i]}
 		}
 		if s.limited {
-			c.Tenants.Limit(s.Context(), front.TenantLimits{StreamsPerMinute: 1}, nil, config.Log)
+			c.Tenants.Limit(s.Context(), api.TenantLimits{StreamsPerMinute: 1}, nil, config.Log)
 		}
-		s.handlers[i] = front.New(c)
+		s.handlers[i] = api.New(c)
 	}
 	synctest.Wait() // The gauge of the metastore learns its quota.
 	return func() {
@@ -286,7 +286,7 @@ func (s *seed) damage() {
 		}
 		s.list()
 		s.append()
-		_, err = service.StreamConfig(ctx, front.Address{Basin: s.at.Basin, Stream: "zz"})
+		_, err = service.StreamConfig(ctx, api.Address{Basin: s.at.Basin, Stream: "zz"})
 	}
 	isFailure := said(err) == s2.CodeUnavailable || said(err) == s2.CodeHotServer
 	if key != keys.Star("zz") && !isFailure || s.apply(core.Get(key)).Val != "\xff" {

@@ -27,10 +27,10 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/prod/access"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/access"
-	"nova/prod/internal/roster"
+	"nova/prod/roster"
 )
 
 // Service serves the streams of a cluster.
@@ -61,16 +61,16 @@ type Service struct {
 	marks     basinMarks
 
 	mu     sync.Mutex
-	known  map[front.Address]*known
+	known  map[api.Address]*known
 	marked chan struct{} // a basin was marked
 
 }
 
-var _ front.Service = (*Service)(nil)
+var _ api.Service = (*Service)(nil)
 
 // New makes a service.
 func New(session *daemon.Session, star func(core.Class) *daemon.Star) *Service {
-	s := &Service{Session: session, Star: star, Roster: roster.Solitary(), known: map[front.Address]*known{}, marked: make(chan struct{}, 1)}
+	s := &Service{Session: session, Star: star, Roster: roster.Solitary(), known: map[api.Address]*known{}, marked: make(chan struct{}, 1)}
 	s.tokens = access.NewCache(tokenSource{s})
 	s.peers = peers{reading: make(chan struct{}, 1), open: map[chain]bool{}, ended: map[string]ending{}, left: map[string]time.Time{}}
 	s.notices.last.Store(&noticeCopy{})
@@ -100,7 +100,7 @@ const (
 
 // find reads a stream's rows. The id is looked up only if it is not known: ids are never given
 // out again, and the stream's own row says whether it stands.
-func (s *Service) find(ctx context.Context, at front.Address) (*known, error) {
+func (s *Service) find(ctx context.Context, at api.Address) (*known, error) {
 	if old := s.cached(at); old != nil {
 		if k, err := s.read(ctx, at, old.id); err == nil || daemon.Reason(err) != serve.Deleted && daemon.Reason(err) != serve.NoStream {
 			return k, err
@@ -115,7 +115,7 @@ func (s *Service) find(ctx context.Context, at front.Address) (*known, error) {
 }
 
 // read reads the rows of a stream with an id.
-func (s *Service) read(ctx context.Context, at front.Address, id uint64) (*known, error) {
+func (s *Service) read(ctx context.Context, at api.Address, id uint64) (*known, error) {
 	version, now := s.recentNotices(ctx).Version(id), time.Now()
 	in, err := s.Session.Info(ctx, id)
 	if err != nil {
@@ -129,7 +129,7 @@ func (s *Service) read(ctx context.Context, at front.Address, id uint64) (*known
 	return k, nil
 }
 
-func (s *Service) remember(at front.Address, k *known) {
+func (s *Service) remember(at api.Address, k *known) {
 	at.Basin, at.Stream = strings.Clone(at.Basin), strings.Clone(at.Stream) // They are parts of a whole request's head.
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,13 +146,13 @@ func (s *Service) remember(at front.Address, k *known) {
 	s.known[at] = k
 }
 
-func (s *Service) cached(at front.Address) *known {
+func (s *Service) cached(at api.Address) *known {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.known[at]
 }
 
-func (s *Service) forget(at front.Address) {
+func (s *Service) forget(at api.Address) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.known, at)

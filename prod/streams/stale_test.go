@@ -5,11 +5,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
-var atX = front.Address{Basin: basinName, Stream: "x"}
+var atX = api.Address{Basin: basinName, Stream: "x"}
 
 // Star a has opened a stream for an append by what it knew, and the stream was deleted through b.
 //
@@ -37,12 +37,12 @@ func testAnAppendToAReplacedStreamIsRetried(t *testing.T) {
 		_, _, err := b.EnsureBasin(t.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{CreateStreamOnAppend: c.onAppend}})
 		must(t, err)
 		f.create(a, c.name, s2.StreamConfig{})
-		open := f.open(a, c.name, front.ToAppend)
+		open := f.open(a, c.name, api.ToAppend)
 		session := open.Appender(t.Context())
 		if c.hasAcks {
 			must(t, f.add(session, text("one")))
 		}
-		must(t, b.DeleteStream(t.Context(), front.Address{Basin: basinName, Stream: c.name}, ""))
+		must(t, b.DeleteStream(t.Context(), api.Address{Basin: basinName, Stream: c.name}, ""))
 		if c.recreated {
 			f.create(b, c.name, s2.StreamConfig{})
 		}
@@ -55,7 +55,7 @@ func testAnAppendToAReplacedStreamIsRetried(t *testing.T) {
 			t.Errorf("%s: %v; want %s", c.name, err, c.want)
 		}
 		if c.want == s2.CodeHotServer {
-			if ack := f.mustAppend(f.open(a, c.name, front.ToAppend), text("two")); ack.Start.SeqNum != 0 {
+			if ack := f.mustAppend(f.open(a, c.name, api.ToAppend), text("two")); ack.Start.SeqNum != 0 {
 				t.Errorf("%s: the retry is at %d", c.name, ack.Start.SeqNum)
 			}
 		}
@@ -72,8 +72,8 @@ func testARefusalGoesByThePresentConfiguration(t *testing.T) {
 	b, _ := f.service("b")
 	for _, name := range []string{"reconfigured", "recreated"} {
 		f.create(a, name, s2.StreamConfig{Timestamping: &s2.Timestamping{Mode: new(s2.ClientRequire)}})
-		session := f.open(a, name, front.ToAppend).Appender(t.Context())
-		at := front.Address{Basin: basinName, Stream: name}
+		session := f.open(a, name, api.ToAppend).Appender(t.Context())
+		at := api.Address{Basin: basinName, Stream: name}
 		if name == "recreated" {
 			must(t, b.DeleteStream(t.Context(), at, ""))
 		}
@@ -89,7 +89,7 @@ func testARefusalGoesByThePresentConfiguration(t *testing.T) {
 }
 
 // add appends a batch in a session.
-func (f *fleet) add(session front.Appender, records ...s2.AppendRecord) error {
+func (f *fleet) add(session api.Appender, records ...s2.AppendRecord) error {
 	promise, err := session.Add(f.t.Context(), &s2.AppendInput{Records: records})
 	if err == nil {
 		_, err = promise(f.t.Context())
@@ -106,7 +106,7 @@ func testASessionFollowsTheTimestampConfiguration(t *testing.T) {
 	a, _ := f.service("a")
 	b, _ := f.service("b")
 	f.create(a, "x", s2.StreamConfig{})
-	session := f.open(a, "x", front.ToAppend).Appender(t.Context())
+	session := f.open(a, "x", api.ToAppend).Appender(t.Context())
 	must(t, f.add(session, text("one")))
 	_, _, err := b.EnsureStream(t.Context(), atX, s2.StreamConfig{Timestamping: &s2.Timestamping{Mode: new(s2.ClientRequire)}})
 	must(t, err)
@@ -123,9 +123,9 @@ func testAForwardedReadKeepsTheLeader(t *testing.T) {
 	b, _ := f.service("b")
 	f.eventually("notices exist", func() bool { return a.recentNotices(t.Context()).Rev != 0 })
 	f.create(a, "x", s2.StreamConfig{})
-	f.mustAppend(f.open(a, "x", front.ToAppend), text("one"))
+	f.mustAppend(f.open(a, "x", api.ToAppend), text("one"))
 	var other elsewhere
-	if _, err := b.Open(t.Context(), atX, front.ToRead); !errors.As(err, &other) {
+	if _, err := b.Open(t.Context(), atX, api.ToRead); !errors.As(err, &other) {
 		t.Fatal(err)
 	}
 	leader := b.cached(atX).leader.Load()
@@ -152,7 +152,7 @@ func testOnlyABatchWithoutSuccessorIsGivenAgain(t *testing.T) {
 	s, _ := f.service("a")
 	f.create(s, "x", s2.StreamConfig{})
 	refused := errors.New("not open")
-	a, ok := f.open(s, "x", front.ToAppend).Appender(t.Context()).(*appender)
+	a, ok := f.open(s, "x", api.ToAppend).Appender(t.Context()).(*appender)
 	if !ok {
 		t.Fatal("the stream has another kind of appender")
 	}
@@ -164,7 +164,7 @@ func testOnlyABatchWithoutSuccessorIsGivenAgain(t *testing.T) {
 			t.Errorf("with %d batches given: %v, want %v", a.given, err, want)
 		}
 	}
-	if got := f.read(f.open(s, "x", front.ToRead), 0); len(got) != 1 {
+	if got := f.read(f.open(s, "x", api.ToRead), 0); len(got) != 1 {
 		t.Errorf("the stream has %q", got)
 	}
 }

@@ -9,12 +9,12 @@ import (
 
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/prod/access/tenant"
+	"nova/prod/api"
+	"nova/prod/api/encrypt"
+	"nova/prod/api/resolve"
 	"nova/prod/budget"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/encrypt"
-	"nova/prod/internal/resolve"
-	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
@@ -22,9 +22,9 @@ import (
 type stream struct {
 	service *Service
 	star    *daemon.Star
-	at      front.Address
+	at      api.Address
 	known   *known
-	purpose front.Purpose
+	purpose api.Purpose
 	tail    requestTail
 	page    daemon.Page // what the next Read is expected to take
 	// added is the last batch of the request's appender. Only the goroutine that calls Add uses it.
@@ -59,7 +59,7 @@ func (s *stream) Close() {
 	}
 }
 
-// Cipher implements front.Stream.
+// Cipher implements api.Stream.
 func (s *stream) Cipher() string {
 	if name := cipherName(s.known.stream.Cipher); name != nil {
 		return *name
@@ -67,7 +67,7 @@ func (s *stream) Cipher() string {
 	return ""
 }
 
-func (s *stream) tell(err error, purpose front.Purpose, doing string) error {
+func (s *stream) tell(err error, purpose api.Purpose, doing string) error {
 	if errors.As(err, new(elsewhere)) { // The request has begun: it cannot be sent on any more.
 		return s2.Errorf(s2.CodeHotServer, "%s stream %s/%s: it has just moved to another star: ask again", doing, s.at.Basin, s.at.Stream)
 	}
@@ -87,7 +87,7 @@ var errEnough = errors.New("the reader wants no more")
 // refs have: they are being absorbed.
 const readWithin = 5 * time.Second
 
-// Expect notes how far the next Read will go; see front.Stream.
+// Expect notes how far the next Read will go; see api.Stream.
 func (s *stream) Expect(records, bytes uint64) { s.page = daemon.Page{Records: records, Bytes: bytes} }
 
 // Read reads from the star's memory what it has, and the rest by the refs.
@@ -123,7 +123,7 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.RawRecord) 
 		case errors.As(err, &trimmed):
 			next = min(trimmed.First, tail.SeqNum)
 		case err != nil:
-			return next, nil, s.tell(err, front.ToRead, "read")
+			return next, nil, s.tell(err, api.ToRead, "read")
 		case next > before:
 			deadline = time.Now().Add(readWithin)
 		case time.Now().After(deadline):
@@ -153,7 +153,7 @@ func (s *stream) Await(ctx context.Context, seqNum uint64) error {
 func (s *stream) Seek(ctx context.Context, timestamp uint64) (uint64, error) {
 	from, err := s.service.Session.Seek(ctx, s.known.id, timestamp)
 	if err != nil {
-		return 0, s.tell(err, front.ToRead, "seek in")
+		return 0, s.tell(err, api.ToRead, "seek in")
 	}
 	from = max(from, s.star.Seek(s.known.id, timestamp))
 	found := *s                          // The request itself has not read anything yet.
@@ -177,12 +177,12 @@ type appender struct {
 }
 
 // Appender begins a session of appends.
-func (s *stream) Appender(context.Context) front.Appender {
+func (s *stream) Appender(context.Context) api.Appender {
 	return &appender{stream: s, config: s.known, turn: make(chan struct{}, 1), to: s.star.Appender(s.known.id).For(s.sender)}
 }
 
 // Add gives a batch to the star.
-func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, error) {
+func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (api.Promise, error) {
 	a.renewConfig(ctx)
 	batch, err := a.batch(in)
 	if err != nil {
@@ -216,7 +216,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 		waiting, done := a.service.Session.Pressure().UnlessFull(ctx)
 		defer done()
 		if pending, err = to.Add(budget.Within(waiting, budget.MaxWait), batch); err != nil {
-			return nil, a.tell(err, front.ToAppend, "append to")
+			return nil, a.tell(err, api.ToAppend, "append to")
 		}
 	}
 	a.added = pending
@@ -226,7 +226,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 			acked, err = a.again(ctx, *only, err)
 		}
 		if err != nil {
-			err = a.tell(err, front.ToAppend, "append to")
+			err = a.tell(err, api.ToAppend, "append to")
 			// A session that has appended must hear that a client has deleted its stream.
 			if only != nil || a.known.stream.DeleteOnEmpty != 0 {
 				err = a.service.orRetry(ctx, a.at, a.known, err)
@@ -237,7 +237,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (front.Promise, 
 	}, nil
 }
 
-// LastBatch implements front.Stream.
+// LastBatch implements api.Stream.
 func (s *stream) LastBatch() (acknowledged func() bool) {
 	p := s.added
 	s.added = nil // An idle session keeps no batch.
@@ -260,7 +260,7 @@ func (a *appender) confirmRefusal(ctx context.Context, in *s2.AppendInput) (daem
 		a.config = k
 		return a.batch(in)
 	}
-	err = a.tell(err, front.ToAppend, "append to")
+	err = a.tell(err, api.ToAppend, "append to")
 	if a.given == 0 || a.known.stream.DeleteOnEmpty != 0 { // Only Add changes given.
 		err = a.service.orRetry(ctx, a.at, a.known, err)
 	}
@@ -298,7 +298,7 @@ func (a *appender) again(ctx context.Context, batch daemon.Batch, refused error)
 		a.star.Leave(a.known.id)
 		star, err := a.service.lead(ctx, a.known, a.try)
 		if err != nil {
-			return nil, unopened(err, front.ToAppend)
+			return nil, unopened(err, api.ToAppend)
 		}
 		a.to = star.Appender(a.known.id).For(a.sender)
 		return a.to.Add(budget.Within(ctx, budget.MaxWait), batch)

@@ -17,8 +17,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
@@ -75,9 +75,9 @@ func (f *fleet) service(name string) (*Service, *daemon.Star) {
 	return s, star
 }
 
-func (f *fleet) open(s *Service, name string, purpose front.Purpose) front.Stream {
+func (f *fleet) open(s *Service, name string, purpose api.Purpose) api.Stream {
 	f.t.Helper()
-	stream, err := s.Open(f.t.Context(), front.Address{Basin: basinName, Stream: name}, purpose)
+	stream, err := s.Open(f.t.Context(), api.Address{Basin: basinName, Stream: name}, purpose)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func (f *fleet) create(s *Service, name string, c s2.StreamConfig) {
 }
 
 // append appends bodies as one batch.
-func (f *fleet) append(s front.Stream, records ...s2.AppendRecord) (s2.AppendAck, error) {
+func (f *fleet) append(s api.Stream, records ...s2.AppendRecord) (s2.AppendAck, error) {
 	promise, err := s.Appender(f.t.Context()).Add(f.t.Context(), &s2.AppendInput{Records: records})
 	if err != nil {
 		return s2.AppendAck{}, err
@@ -100,7 +100,7 @@ func (f *fleet) append(s front.Stream, records ...s2.AppendRecord) (s2.AppendAck
 	return promise(f.t.Context())
 }
 
-func (f *fleet) mustAppend(s front.Stream, records ...s2.AppendRecord) s2.AppendAck {
+func (f *fleet) mustAppend(s api.Stream, records ...s2.AppendRecord) s2.AppendAck {
 	f.t.Helper()
 	ack, err := f.append(s, records...)
 	if err != nil {
@@ -118,7 +118,7 @@ func dated(body string, timestamp uint64) s2.AppendRecord {
 }
 
 // read reads a stream from a number to its tail.
-func (f *fleet) read(s front.Stream, from uint64) (bodies []string) {
+func (f *fleet) read(s api.Stream, from uint64) (bodies []string) {
 	f.t.Helper()
 	next, tail, err := s.Read(f.t.Context(), from, func(r s2.RawRecord) bool {
 		bodies = append(bodies, string(r.Body))
@@ -145,13 +145,13 @@ func testAStreamIsReadToItsTail(t *testing.T) {
 	f := newFleet(t)
 	s, star := f.service("one")
 	f.create(s, "a/b", s2.StreamConfig{})
-	w := f.open(s, "a/b", front.ToAppend)
+	w := f.open(s, "a/b", api.ToAppend)
 	for i := range 50 {
 		f.mustAppend(w, text(fmt.Sprint(i)), text("and"))
 	}
 	check := func(when string) {
 		t.Helper()
-		got := f.read(f.open(s, "a/b", front.ToRead), 10)
+		got := f.read(f.open(s, "a/b", api.ToRead), 10)
 		if len(got) != 90 || got[0] != "5" || got[89] != "and" {
 			t.Errorf("%s: %d records, %v …", when, len(got), got[:min(3, len(got))])
 		}
@@ -173,8 +173,8 @@ func testAnyStarKnowsWhoServes(t *testing.T) {
 	one, first := f.service("one")
 	two, _ := f.service("two")
 	f.create(one, "x", s2.StreamConfig{})
-	f.mustAppend(f.open(one, "x", front.ToAppend), text("one"))
-	_, err := two.Open(t.Context(), front.Address{Basin: basinName, Stream: "x"}, front.ToRead)
+	f.mustAppend(f.open(one, "x", api.ToAppend), text("one"))
+	_, err := two.Open(t.Context(), api.Address{Basin: basinName, Stream: "x"}, api.ToRead)
 	var other elsewhere
 	if !errors.As(err, &other) || other.URL != "http://one" {
 		t.Fatalf("%v", err)
@@ -183,22 +183,22 @@ func testAnyStarKnowsWhoServes(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.eventually("the other star has heard that the leader is gone", func() bool {
-		stream, err := two.Open(t.Context(), front.Address{Basin: basinName, Stream: "x"}, front.ToRead)
+		stream, err := two.Open(t.Context(), api.Address{Basin: basinName, Stream: "x"}, api.ToRead)
 		if err == nil {
 			stream.Close()
 		}
 		return !errors.As(err, &other)
 	})
-	if got := f.read(f.open(two, "x", front.ToRead), 0); len(got) != 1 || got[0] != "one" {
+	if got := f.read(f.open(two, "x", api.ToRead), 0); len(got) != 1 || got[0] != "one" {
 		t.Errorf("%v", got)
 	}
-	_, err = two.Open(t.Context(), front.Address{Basin: basinName, Stream: "none"}, front.ToRead)
+	_, err = two.Open(t.Context(), api.Address{Basin: basinName, Stream: "none"}, api.ToRead)
 	if said(err) != s2.CodeStreamNotFound {
 		t.Errorf("%v", err)
 	}
 	f.create(two, "fast", s2.StreamConfig{StorageClass: new(s2.Express)})
 	starless := New(two.Session, func(core.Class) *daemon.Star { return nil })
-	_, err = starless.Open(t.Context(), front.Address{Basin: basinName, Stream: "fast"}, front.ToAppend)
+	_, err = starless.Open(t.Context(), api.Address{Basin: basinName, Stream: "fast"}, api.ToAppend)
 	if said(err) != s2.CodeHotServer || !strings.Contains(err.Error(), "start one") {
 		t.Errorf("no star of its class: %v", err)
 	}
@@ -211,7 +211,7 @@ func testRecordsOf1970Stand(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	f.create(s, "old", s2.StreamConfig{RetentionPolicy: &s2.RetentionPolicy{AgeSecs: 7 * 24 * 3600}})
-	w := f.open(s, "old", front.ToAppend)
+	w := f.open(s, "old", api.ToAppend)
 	if ack := f.mustAppend(w, dated("a", 0), dated("b", 5)); ack.End.Timestamp != 5 {
 		t.Errorf("%+v", ack)
 	}
@@ -230,7 +230,7 @@ func testRecordsOf1970Stand(t *testing.T) {
 		rows, err := s.Session.Get(t.Context(), due)
 		return err == nil && rows[0].Rev == 0
 	})
-	reader := f.open(s, "old", front.ToRead)
+	reader := f.open(s, "old", api.ToRead)
 	if got := f.read(reader, 0); len(got) != 4 {
 		t.Errorf("a retention of a week has left %v", got)
 	}
@@ -251,7 +251,7 @@ func testATrimTakesNothingFromWhoIsReading(t *testing.T) {
 	f := newFleet(t)
 	s, _ := f.service("one")
 	f.create(s, "x", s2.StreamConfig{})
-	w, follower := f.open(s, "x", front.ToAppend), f.open(s, "x", front.ToRead)
+	w, follower := f.open(s, "x", api.ToAppend), f.open(s, "x", api.ToRead)
 	if got := f.read(follower, 0); len(got) != 0 {
 		t.Fatal(got)
 	}
@@ -270,7 +270,7 @@ func testATrimTakesNothingFromWhoIsReading(t *testing.T) {
 	if got := f.read(follower, 0); len(got) != 2 || got[0] != "last words" {
 		t.Errorf("the follower misses records: %q", got)
 	}
-	if got := f.read(f.open(s, "x", front.ToRead), 0); len(got) != 0 {
+	if got := f.read(f.open(s, "x", api.ToRead), 0); len(got) != 0 {
 		t.Errorf("a new reader finds %q", got)
 	}
 }
@@ -286,7 +286,7 @@ func testABusyStreamIsDeleted(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range 8 {
 			all.Go(func() {
-				stream, err := s.Open(t.Context(), front.Address{Basin: basinName, Stream: name}, front.ToAppend)
+				stream, err := s.Open(t.Context(), api.Address{Basin: basinName, Stream: name}, api.ToAppend)
 				for err == nil {
 					if i == 0 {
 						time.Sleep(time.Millisecond) // A tail from memory takes no time.
@@ -301,7 +301,7 @@ func testABusyStreamIsDeleted(t *testing.T) {
 			})
 		}
 		time.Sleep(50 * time.Millisecond)
-		if err := s.DeleteStream(t.Context(), front.Address{Basin: basinName, Stream: name}, ""); err != nil {
+		if err := s.DeleteStream(t.Context(), api.Address{Basin: basinName, Stream: name}, ""); err != nil {
 			t.Fatal(err)
 		}
 		all.Wait()
@@ -329,8 +329,8 @@ func testListsPageFromAnyName(t *testing.T) {
 }
 
 // Open is Resolve with a destination as an error.
-func (s *Service) Open(ctx context.Context, at front.Address, purpose front.Purpose) (front.Stream, error) {
-	open, to, err := s.Resolve(ctx, front.Request{At: at, Purpose: purpose})
+func (s *Service) Open(ctx context.Context, at api.Address, purpose api.Purpose) (api.Stream, error) {
+	open, to, err := s.Resolve(ctx, api.Request{At: at, Purpose: purpose})
 	if to != nil {
 		return nil, elsewhere(*to)
 	}

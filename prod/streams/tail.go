@@ -7,9 +7,9 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/prod/api"
+	"nova/prod/api/resolve"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/resolve"
 	"nova/prod/s2"
 )
 
@@ -33,7 +33,7 @@ func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
 	tail, err := s.askTail(ctx)
 	if err == nil {
 		s.tail.confirmed = &tail
-	} else if s.purpose == front.ToAppend { // An append of no lines is answered with the tail.
+	} else if s.purpose == api.ToAppend { // An append of no lines is answered with the tail.
 		err = s.service.orRetry(ctx, s.at, s.known, err)
 	}
 	return tail, err
@@ -60,7 +60,7 @@ func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
 	if time.Since(s.known.read) > lookAgain && (!s.tail.reached || !s.service.unchanged(ctx, s.known)) {
 		k, err := s.service.read(ctx, s.at, s.known.id)
 		if err != nil {
-			return s2.Position{}, s.tell(err, front.ToRead, "look at")
+			return s2.Position{}, s.tell(err, api.ToRead, "look at")
 		}
 		s.known = k
 	}
@@ -74,7 +74,7 @@ func (s *stream) askTail(ctx context.Context) (s2.Position, error) {
 	}
 	tail, err := s.findTail(ctx)
 	if err != nil {
-		return s2.Position{}, s.tell(err, front.ToRead, "ask for the tail of")
+		return s2.Position{}, s.tell(err, api.ToRead, "ask for the tail of")
 	}
 	return tail, nil
 }

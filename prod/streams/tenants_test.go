@@ -15,21 +15,21 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
+	"nova/prod/access"
+	"nova/prod/access/tenant"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/access"
-	"nova/prod/internal/tenant"
-	"nova/prod/internal/usage"
 	"nova/prod/s2"
+	"nova/prod/usage"
 )
 
 // restartFront replaces the star that expect asks by a new front of the leader, and returns its log.
-func (s *secured) restartFront(limits front.TenantLimits) *strings.Builder {
+func (s *secured) restartFront(limits api.TenantLimits) *strings.Builder {
 	text, tenants := &strings.Builder{}, &access.Tenants{}
 	log := slog.New(slog.NewTextHandler(text, nil))
 	measure := func(ctx context.Context, id tenant.ID) (int64, error) { return usage.MeasureTenant(ctx, s.cluster, id) }
 	tenants.Limit(s.t.Context(), limits, measure, log)
-	s.urls[1], _ = s.stores.Serve(front.New(front.Config{Service: s.leader, Tokens: s.tokens, Tenants: tenants, Log: log}))
+	s.urls[1], _ = s.stores.Serve(api.New(api.Config{Service: s.leader, Tokens: s.tokens, Tenants: tenants, Log: log}))
 	return text
 }
 
@@ -47,13 +47,13 @@ func batchOfSize(bytes int) string {
 func TestEveryWayToCreateCountsAndAnExistingStreamDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSecured(t)
-		s.restartFront(front.TenantLimits{StreamsPerMinute: 3})
+		s.restartFront(api.TenantLimits{StreamsPerMinute: 3})
 		s.expect(s.admin, "PATCH /basins/"+basinName, `{"create_stream_on_append":true}`, 200, "")
 		s.expect(s.admin, "PUT /streams/a-old", "", 201, "")
 		alice := s.issueFor("a")
 		create := func(n string, says string, statuses ...int) {
 			s.expect(alice, "POST /streams/a-used"+n+"/records", batchOfSize(1), statuses[0], says)
-			s.leader.forget(front.Address{Basin: basinName, Stream: "a-old"})
+			s.leader.forget(api.Address{Basin: basinName, Stream: "a-old"})
 			s.expect(alice, "POST /streams/a-old/records", batchOfSize(1), 200, "")
 			s.expect(alice, "PUT /streams/a-old", "", 200, "")
 			s.expect(alice, "POST /streams", `{"stream":"a-old"}`, 409, "")
@@ -70,7 +70,7 @@ func TestEveryWayToCreateCountsAndAnExistingStreamDoesNot(t *testing.T) {
 
 func TestStoredBytesOutlastARestartAndGoWithADeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, limits := newSecured(t), front.TenantLimits{StoredBytes: 10_000}
+		s, limits := newSecured(t), api.TenantLimits{StoredBytes: 10_000}
 		s.restartFront(limits)
 		alice, bob := s.issueFor("a"), s.issueFor("b")
 		for _, name := range []string{"a1", "a2", "b"} {
@@ -107,7 +107,7 @@ func TestARewriteLeavesATenantsStoredBytesAlone(t *testing.T) {
 	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSecured(t, func(d *core.Dials) { d.Linger[core.Standard], d.AgeCap[core.Standard] = 40_000, 40_000 })
-		s.restartFront(front.TenantLimits{StoredBytes: 10 << 10})
+		s.restartFront(api.TenantLimits{StoredBytes: 10 << 10})
 		auditor, err := s.cluster.StartAuditor(daemon.AuditorConfig{ID: "auditor"})
 		if err != nil {
 			t.Fatal(err)
@@ -139,7 +139,7 @@ func TestARewriteLeavesATenantsStoredBytesAlone(t *testing.T) {
 func TestALargeBatchIsRefusedBeforeItIsDecoded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSecured(t)
-		s.restartFront(front.TenantLimits{BytesPerSecond: 100_000})
+		s.restartFront(api.TenantLimits{BytesPerSecond: 100_000})
 		alice := s.issueFor("a")
 		s.expect(alice, "PUT /streams/a", "", 201, "")
 		s.expect(alice, "POST /streams/a/records", batchOfSize(390_000), 200, "")
@@ -155,7 +155,7 @@ func TestALargeBatchIsRefusedBeforeItIsDecoded(t *testing.T) {
 func TestChangesAreLoggedWithTheTokensName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSecured(t)
-		log, alice := s.restartFront(front.TenantLimits{}), s.issueFor("a")
+		log, alice := s.restartFront(api.TenantLimits{}), s.issueFor("a")
 		const stream, basin = " basin=test-basin stream=a ", " basin=test-basin token=sha256:"
 		for _, c := range []struct {
 			token, request, body string

@@ -12,16 +12,16 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/streak"
 	"nova/internal/wait"
+	"nova/prod/access"
+	"nova/prod/access/tenant"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/access"
-	"nova/prod/internal/streak"
-	"nova/prod/internal/tenant"
 	"nova/prod/s2"
 )
 
-var _ front.AccessTokens = (*Service)(nil)
+var _ api.AccessTokens = (*Service)(nil)
 
 // tokenSource reads what the cache of tokens needs.
 type tokenSource struct{ service *Service }
@@ -70,7 +70,7 @@ func decodeToken(row core.Row) (stored format.Token, info s2.TokenInfo, err erro
 }
 
 // TokenRights returns what an issued token allows.
-func (s *Service) TokenRights(ctx context.Context, token string) (front.Rights, error) {
+func (s *Service) TokenRights(ctx context.Context, token string) (api.Rights, error) {
 	return s.tokens.Rights(ctx, token)
 }
 
@@ -87,7 +87,7 @@ func (s *Service) IssueToken(ctx context.Context, info s2.TokenInfo, issuer *ten
 		row.ExpiresAt = core.Ms(info.ExpiresAt.UnixMilli())
 	}
 	if err := s.commitRetrying(ctx, func() ([]core.Write, error) { return s.planIssue(ctx, info.ID, row, issuer) }); err != nil {
-		return "", tell(err, front.ToRead, "issue token %q", info.ID)
+		return "", tell(err, api.ToRead, "issue token %q", info.ID)
 	}
 	return token, nil
 }
@@ -158,7 +158,7 @@ func (s *Service) RevokeToken(ctx context.Context, id string) error {
 		return []core.Write{core.If(found.Version), core.Del(found.Key), core.Put(keys.RevocationKey, "")}, nil
 	})
 	if err != nil {
-		return tell(err, front.ToRead, "revoke token %q", id)
+		return tell(err, api.ToRead, "revoke token %q", id)
 	}
 	token, _ := format.DecodeToken(found.Val) // A damaged row is revoked like any other.
 	if found.Rev == 0 || token.Expired(daemon.WallClock()) {
@@ -174,7 +174,7 @@ func (s *Service) ListTokens(ctx context.Context, l s2.List) (out s2.TokenList, 
 	for limit, more := l.Limit, true; more; l.Limit = s2.MaxPage {
 		var rows []core.Row
 		if rows, more, err = s.page(ctx, from, end, l); err != nil {
-			return out, tell(err, front.ToRead, "list the tokens")
+			return out, tell(err, api.ToRead, "list the tokens")
 		}
 		for _, row := range rows {
 			stored, info, _ := decodeToken(row) // A damaged row is listed with an empty scope.

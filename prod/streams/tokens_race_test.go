@@ -13,7 +13,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -93,7 +93,7 @@ func testATokenThatIsRevokedDuringTheBodyChangesNothing(t *testing.T) {
 	r := httptest.NewRequest(http.MethodPost, "http://127.0.0.1/v1/streams", bodyAfter{strings.NewReader(`{"stream":"late"}`), revoke})
 	r.Header = http.Header{"Authorization": {"Bearer " + token}, "S2-Basin": {basinName}, "Content-Type": {"application/json"}}
 	w := httptest.NewRecorder()
-	if front.New(front.Config{Service: s.leader, Tokens: s.tokens}).ServeHTTP(w, r); w.Code != http.StatusUnauthorized {
+	if api.New(api.Config{Service: s.leader, Tokens: s.tokens}).ServeHTTP(w, r); w.Code != http.StatusUnauthorized {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	s.expect(s.admin, "GET /streams/late", "", http.StatusNotFound, "")

@@ -18,9 +18,9 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
+	"nova/prod/access"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
-	"nova/prod/internal/access"
 	"nova/prod/s2"
 )
 
@@ -30,8 +30,8 @@ type forwarding struct {
 	leader string
 }
 
-func (f forwarding) Resolve(context.Context, front.Request) (front.Stream, *front.Destination, error) {
-	return nil, &front.Destination{URL: f.leader}, nil
+func (f forwarding) Resolve(context.Context, api.Request) (api.Stream, *api.Destination, error) {
+	return nil, &api.Destination{URL: f.leader}, nil
 }
 
 // secured is two stars with a tokens file. The second forwards to the first.
@@ -40,19 +40,19 @@ type secured struct {
 	leader *Service
 	urls   []string
 	admin  string
-	tokens *front.Tokens
+	tokens *api.Tokens
 }
 
 func newSecured(t *testing.T, changes ...func(*core.Dials)) *secured {
 	s, path := &secured{fleet: newFleet(t, changes...)}, filepath.Join(t.TempDir(), "tokens")
-	admin, line, err := front.NewToken(front.Right{Basin: "*", May: []front.Operation{front.MayRead, front.MayAppend, front.MayManage}})
+	admin, line, err := api.NewToken(api.Right{Basin: "*", May: []api.Operation{api.MayRead, api.MayAppend, api.MayManage}})
 	unwritten := os.WriteFile(path, line, 0o600)
-	tokens, unread := front.ReadTokens(path, nil)
+	tokens, unread := api.ReadTokens(path, nil)
 	if err := errors.Join(err, unwritten, unread); err != nil {
 		t.Fatal(err)
 	}
-	listen := func(service front.Service, session *daemon.Session) {
-		url, _ := s.stores.Serve(front.New(front.Config{Service: service, Tokens: tokens, Stars: s.transport}))
+	listen := func(service api.Service, session *daemon.Session) {
+		url, _ := s.stores.Serve(api.New(api.Config{Service: service, Tokens: tokens, Stars: s.transport}))
 		s.urls = append(s.urls, url)
 	}
 	s.leader, _ = s.service("a")
@@ -133,7 +133,7 @@ func TestEveryRouteWithEveryScope(t *testing.T) {
 func testEveryRouteWithEveryScope(t *testing.T) {
 	s := newSecured(t)
 	s.create(s.leader, "t/x", s2.StreamConfig{})
-	s.mustAppend(s.open(s.leader, "t/x", front.ToAppend), text("first"))
+	s.mustAppend(s.open(s.leader, "t/x", api.ToAppend), text("first"))
 	s.issue("t/taken", `"scope":{"ops":["read"]}`)
 	const x, records = "/streams/t%2Fx", "/streams/t%2Fx/records"
 	frame, err := s2.EncodeFrame((&s2.AppendInput{Records: []s2.AppendRecord{text("a")}}).EncodeProto(), s2.NoCompression, false)

@@ -19,7 +19,7 @@ import (
 	"nova/core/restore"
 	"nova/internal/testkit/novabin"
 	"nova/prod/client"
-	"nova/prod/s3store"
+	"nova/prod/store"
 	"nova/scenarios/internal/fleet"
 )
 
@@ -37,8 +37,8 @@ func fillEtcd(b *testing.B, f *fleet.Fleet, rows int) {
 			var puts []clientv3.Op
 			for i := range core.TxnOps / 2 {
 				id := uint64(1<<20 + first + i)
-				stream := format.Stream{Bucket: client.DefaultBasin, Birth: 1, Request: s3store.NewID(),
-					Name: fmt.Sprintf("tenants/%s/devices/%s/sessions/%s/events/%d", s3store.NewID(), s3store.NewID(), s3store.NewID(), id)}
+				stream := format.Stream{Bucket: client.DefaultBasin, Birth: 1, Request: store.NewID(),
+					Name: fmt.Sprintf("tenants/%s/devices/%s/sessions/%s/events/%d", store.NewID(), store.NewID(), store.NewID(), id)}
 				puts = append(puts, clientv3.OpPut("nova/"+keys.Stream(id), stream.Encode()),
 					clientv3.OpPut("nova/"+keys.Name(stream.Bucket, stream.Name), format.Name{ID: id, Birth: 1}.Encode()))
 			}

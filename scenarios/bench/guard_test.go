@@ -12,9 +12,9 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/internal/testkit/embeddedtest"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // BenchmarkGuard is what it costs to ask whose a bucket is: the same requests to a
@@ -24,14 +24,14 @@ import (
 //	               something is absent waits for a look, which many share
 func BenchmarkGuard(b *testing.B) {
 	stack := embeddedtest.Start(b, bucket)
-	mine := format.Cluster{ID: s3store.NewID(), Name: "bench"}
-	connect := func(c format.Cluster) *s3store.Store {
-		end, err := s3store.Connect(s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey, Cluster: c})
+	mine := format.Cluster{ID: store.NewID(), Name: "bench"}
+	connect := func(c format.Cluster) *store.Store {
+		end, err := store.Connect(store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey, Cluster: c})
 		if err != nil {
 			b.Fatal(err)
 		}
 		b.Cleanup(end.Close)
-		s, err := end.Store(store, s3store.Bucket{Name: bucket})
+		s, err := end.Store(storeKind, store.Bucket{Name: bucket})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -45,19 +45,21 @@ func BenchmarkGuard(b *testing.B) {
 
 	const width, requests = 32, 1000
 	text := bytes.Repeat([]byte("x"), 4*kib)
-	body := &exec.Body{N: int64(len(text)), Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader(text)) }}
+	body := &driver.Body{N: int64(len(text)), Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader(text)) }}
 	var round atomic.Int64
 	for _, c := range []struct {
 		name string
 		op   func(key string) core.Op
 		want core.Outcome
 	}{
-		{"puts", func(key string) core.Op { return core.Create(core.Obj{Store: store, Key: key}, nil, core.Ms(1<<50)) }, core.OK},
-		{"reads", func(string) core.Op { return core.ReadTail(core.Obj{Store: store, Key: "there"}, 100) }, core.OK},
-		{"absent", func(key string) core.Op { return core.Stat(core.Obj{Store: store, Key: key}) }, core.Absent},
+		{"puts", func(key string) core.Op {
+			return core.Create(core.Obj{Store: storeKind, Key: key}, nil, core.Ms(1<<50))
+		}, core.OK},
+		{"reads", func(string) core.Op { return core.ReadTail(core.Obj{Store: storeKind, Key: "there"}, 100) }, core.OK},
+		{"absent", func(key string) core.Op { return core.Stat(core.Obj{Store: storeKind, Key: key}) }, core.Absent},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			ask := func(s *s3store.Store) cost {
+			ask := func(s *store.Store) cost {
 				nr, before := round.Add(1), ""
 				if s == bare {
 					before = mine.ID + "/"
@@ -77,8 +79,8 @@ func BenchmarkGuard(b *testing.B) {
 					wg.Wait()
 				})
 			}
-			for _, s := range []*s3store.Store{bare, guarded} { // both have opened their connections
-				_, _ = s.Do(b.Context(), core.Create(core.Obj{Store: store, Key: "there"}, nil, core.Ms(1<<50)), body)
+			for _, s := range []*store.Store{bare, guarded} { // both have opened their connections
+				_, _ = s.Do(b.Context(), core.Create(core.Obj{Store: storeKind, Key: "there"}, nil, core.Ms(1<<50)), body)
 				ask(s)
 			}
 			var ratios, work []float64

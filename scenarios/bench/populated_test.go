@@ -14,9 +14,9 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/novabin"
 	"nova/prod/daemon"
-	"nova/prod/etcdmeta"
-	"nova/prod/exec"
-	"nova/prod/pgmeta"
+	"nova/prod/driver"
+	"nova/prod/meta/etcd"
+	"nova/prod/meta/postgres"
 	"nova/scenarios/internal/fleet"
 )
 
@@ -70,11 +70,11 @@ func (c *populated) verify() {
 	}
 }
 
-func (c *populated) openMetastore() (_ exec.Metastore, done func()) {
-	var db exec.Database = etcdmeta.Database{Client: c.Etcd, Prefix: "nova/"}
+func (c *populated) openMetastore() (_ driver.Metastore, done func()) {
+	var db driver.Database = etcd.Database{Client: c.Etcd, Prefix: "nova/"}
 	closeDB := func() {}
 	if c.Postgres != nil {
-		pg, err := pgmeta.Open(c.b.Context(), pgmeta.Config{URL: c.Postgres.URL()})
+		pg, err := postgres.Open(c.b.Context(), postgres.Config{URL: c.Postgres.URL()})
 		check(c.b, err)
 		db, closeDB = pg, pg.Close
 	}

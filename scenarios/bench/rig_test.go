@@ -20,20 +20,20 @@ import (
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/embeddedtest"
+	"nova/prod/driver"
 	"nova/prod/embedded"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/meta/etcd"
+	"nova/prod/store"
 )
 
 const (
-	kib    = 1 << 10
-	mib    = 1 << 20
-	bucket = "nova-standard"
-	store  = core.Store(bucket)
-	star   = "star"
-	epoch  = 1
+	kib       = 1 << 10
+	mib       = 1 << 20
+	bucket    = "nova-standard"
+	storeKind = core.Store(bucket)
+	star      = "star"
+	epoch     = 1
 )
 
 // shape is what a chain's batch holds: so many slots, each with the same chunks
@@ -60,8 +60,8 @@ type rig struct {
 	shape
 	stack *embedded.Stack
 	plain *s3.Client
-	meta  *etcdmeta.Store
-	opts  exec.Options
+	meta  *etcd.Store
+	opts  driver.Options
 	env   core.Env
 	rows  []core.Write // of the batch, as an absorb leaves them
 
@@ -70,7 +70,7 @@ type rig struct {
 
 // fetchCounter counts the bytes of fetches.
 type fetchCounter struct {
-	exec.ObjectStore
+	driver.ObjectStore
 	bytes *atomic.Int64
 }
 
@@ -89,27 +89,27 @@ func newRig(b *testing.B, s shape) *rig {
 	log := slog.New(slog.DiscardHandler)
 	r := &rig{shape: s, stack: stack}
 	r.env = core.Env{Dials: core.SpecDials(), Process: "auditor-1", Generation: 1}
-	r.env.Stores.ByClass = [core.Classes][]core.Store{{store}, {store}}
+	r.env.Stores.ByClass = [core.Classes][]core.Store{{storeKind}, {storeKind}}
 	r.meta = openMetastore(b, stack.Client())
 	r.plain = plainClient(b, stack.S3)
 	objects := fetchCounter{openStore(b, configOf(stack.S3)), &r.fetched}
-	r.opts = exec.Options{Dials: r.env.Dials, Meta: r.meta, Stores: map[core.Store]exec.ObjectStore{store: objects}, Log: log}
+	r.opts = driver.Options{Dials: r.env.Dials, Meta: r.meta, Stores: map[core.Store]driver.ObjectStore{storeKind: objects}, Log: log}
 	r.writeSlots(b)
 	return r
 }
 
-func configOf(e embedded.Endpoint) s3store.Config {
-	return s3store.Config{URL: e.URL, Region: e.Region, AccessKey: e.AccessKey, SecretKey: e.SecretKey}
+func configOf(e embedded.Endpoint) store.Config {
+	return store.Config{URL: e.URL, Region: e.Region, AccessKey: e.AccessKey, SecretKey: e.SecretKey}
 }
 
-func openStore(b *testing.B, c s3store.Config) exec.ObjectStore {
+func openStore(b *testing.B, c store.Config) driver.ObjectStore {
 	b.Helper()
-	end, err := s3store.Connect(c)
+	end, err := store.Connect(c)
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(end.Close)
-	objects, err := end.Store(store, s3store.Bucket{Name: bucket})
+	objects, err := end.Store(storeKind, store.Bucket{Name: bucket})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func (r *rig) writeSlots(b *testing.B) {
 		put(b, r.plain, keys.Slot(star, epoch, slot), append(body, tail...))
 	}
 	r.rows = append(r.rows,
-		core.Put(keys.ChainConst(star, epoch), format.ChainConst{Stores: []core.Store{store}, Pipeline: 4, Birth: now}.Encode()),
+		core.Put(keys.ChainConst(star, epoch), format.ChainConst{Stores: []core.Store{storeKind}, Pipeline: 4, Birth: now}.Encode()),
 		core.Put(keys.ChainHead(star, epoch), format.ChainHead{State: format.ChainOpen, Checkpoint: uint64(r.slots)}.Encode()),
 		core.Put(keys.ChainTrim(star, epoch), format.ChainTrim{}.Encode()))
 	shard := keys.ShardOfChain(star, epoch, r.env.Dials.Shards)
@@ -161,7 +161,7 @@ func (r *rig) writeSlots(b *testing.B) {
 		for len(ss) > 0 {
 			n := min(len(ss), r.env.Dials.SpansPerRow)
 			row := format.Ref{Kind: format.SpanRow, First: ss[0].Chunk.First, End: ss[n-1].Chunk.End(), Star: star, Epoch: epoch,
-				Stores: []core.Store{store}, Spans: ss[:n]}
+				Stores: []core.Store{storeKind}, Spans: ss[:n]}
 			r.rows = append(r.rows, core.Put(keys.Ref(id, row.End-1), row.Encode()))
 			ss = ss[n:]
 		}
@@ -198,14 +198,14 @@ func (r *rig) settle(b *testing.B) *[core.NoteKinds]int64 {
 	b.Helper()
 	var notes [core.NoteKinds]int64
 	o := r.opts
-	o.Cache = exec.NewCache(cmp.Or(r.cache, 256*mib))
-	o.Requests = map[core.Store]*exec.Budget{}
+	o.Cache = driver.NewCache(cmp.Or(r.cache, 256*mib))
+	o.Requests = map[core.Store]*driver.Budget{}
 	for name := range o.Stores {
-		o.Requests[name] = exec.NewBudget(0, 64)
+		o.Requests[name] = driver.NewBudget(0, 64)
 	}
 	o.OnNote = func(n core.Note) { notes[n.Kind] += n.N }
 	var drain duty.Drain[duty.SettleRewrite]
-	err := exec.Run(b.Context(), stepper(func(t core.Turn) bool {
+	err := driver.Run(b.Context(), stepper(func(t core.Turn) bool {
 		return drain.Pass(t, &r.env, keys.Denorm, (*duty.SettleRewrite).Step)
 	}), o)
 	if err != nil {

@@ -19,11 +19,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
+	"nova/internal/testkit/embeddedtest"
+	"nova/prod/api"
 	"nova/prod/client"
 	"nova/prod/daemon"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
-	"nova/prod/front"
+	"nova/prod/meta/etcd"
 	"nova/prod/s2"
 	"nova/prod/streams"
 )
@@ -47,7 +47,7 @@ func newServed(b *testing.B) served {
 	}
 	stack := embeddedtest.Start(b, bucket, "nova-express")
 	config := daemon.Config{
-		Meta: etcdmeta.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: daemon.DefaultDials(), Log: slog.New(slog.DiscardHandler),
+		Meta: etcd.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: daemon.DefaultDials(), Log: slog.New(slog.DiscardHandler),
 		S3:      configOf(stack.S3),
 		Buckets: [core.Classes][]string{{bucket}, {"nova-express"}},
 	}
@@ -66,8 +66,8 @@ func newServed(b *testing.B) served {
 	must(err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(err)
-	server := &http.Server{Handler: front.New(front.Config{Service: service})}
-	front.Speak(server)
+	server := &http.Server{Handler: api.New(api.Config{Service: service})}
+	api.Speak(server)
 	go func() { _ = server.Serve(l) }()
 	b.Cleanup(func() { _ = server.Close() })
 	c, err := client.New(l.Addr().String())

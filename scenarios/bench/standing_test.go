@@ -19,16 +19,16 @@ import (
 	"nova/core/keys"
 	"nova/prod/client"
 	"nova/prod/daemon"
+	"nova/prod/driver"
 	"nova/prod/embedded"
-	"nova/prod/etcdmeta"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/meta/etcd"
+	"nova/prod/store"
 )
 
 // openMetastore begins a session, which ends with the benchmark.
-func openMetastore(b *testing.B, c *clientv3.Client) *etcdmeta.Store {
+func openMetastore(b *testing.B, c *clientv3.Client) *etcd.Store {
 	b.Helper()
-	meta, err := etcdmeta.Open(etcdmeta.Config{Client: c, Prefix: "nova/", SessionTTL: core.SpecDials().SessionTTL, Log: slog.New(slog.DiscardHandler)})
+	meta, err := etcd.Open(etcd.Config{Client: c, Prefix: "nova/", SessionTTL: core.SpecDials().SessionTTL, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func openMetastore(b *testing.B, c *clientv3.Client) *etcdmeta.Store {
 }
 
 // write writes so many rows, many at a time.
-func write(b *testing.B, meta *etcdmeta.Store, rows int, row func(int) core.Write) {
+func write(b *testing.B, meta *etcd.Store, rows int, row func(int) core.Write) {
 	b.Helper()
 	const page = 100
 	callAbreast(b, 8, (rows+page-1)/page, func(p int) error {
@@ -79,14 +79,14 @@ func BenchmarkList(b *testing.B) {
 // backlog is an auditor's metastore, in which markers stand that are not ripe yet.
 type backlog struct {
 	etcd  *embedded.EtcdProcess
-	s3    s3store.Config
-	store exec.ObjectStore
-	meta  *etcdmeta.Store
+	s3    store.Config
+	store driver.ObjectStore
+	meta  *etcd.Store
 	env   core.Env
 	chain atomic.Uint64 // epoch of the chain that the last ripe marker is of
 }
 
-func newBacklog(b *testing.B, s3 s3store.Config, markers int) *backlog {
+func newBacklog(b *testing.B, s3 store.Config, markers int) *backlog {
 	b.Helper()
 	etcd, err := embedded.StartEtcdProcess(b.Context(), embedded.ProcessConfig{})
 	if err != nil {
@@ -95,7 +95,7 @@ func newBacklog(b *testing.B, s3 s3store.Config, markers int) *backlog {
 	b.Cleanup(func() { _ = etcd.Stop() })
 	l := &backlog{etcd: etcd, s3: s3, store: openStore(b, s3)}
 	l.env = core.Env{Dials: core.SpecDials(), Process: "auditor-1", Generation: 1}
-	l.env.Stores.ByClass = [core.Classes][]core.Store{{store}, {store}}
+	l.env.Stores.ByClass = [core.Classes][]core.Store{{storeKind}, {storeKind}}
 	l.meta = openMetastore(b, l.client(b))
 	later := core.Ms(time.Now().Add(time.Hour).UnixMilli())
 	write(b, l.meta, markers, func(i int) core.Write { return l.marker(later+core.Ms(i%1000), uint64(i)+1<<32) })
@@ -129,14 +129,14 @@ func (l *backlog) drain(b *testing.B) time.Duration {
 	b.Helper()
 	l.ripen(b)
 	var resolved int64
-	o := exec.Options{Dials: l.env.Dials, Meta: l.meta, Stores: map[core.Store]exec.ObjectStore{store: l.store}, Log: slog.New(slog.DiscardHandler), OnNote: func(n core.Note) {
+	o := driver.Options{Dials: l.env.Dials, Meta: l.meta, Stores: map[core.Store]driver.ObjectStore{storeKind: l.store}, Log: slog.New(slog.DiscardHandler), OnNote: func(n core.Note) {
 		if n.Kind == core.NoteBacklog {
 			resolved += n.N
 		}
 	}}
 	begun := time.Now()
 	var drain duty.Drain[duty.TrimCheck]
-	err := exec.Run(b.Context(), stepper(func(t core.Turn) bool {
+	err := driver.Run(b.Context(), stepper(func(t core.Turn) bool {
 		return drain.Pass(t, &l.env, keys.TrimCheck, (*duty.TrimCheck).Step)
 	}), o)
 	if err != nil || resolved != 10 {
@@ -184,7 +184,7 @@ func (l *backlog) audit(b *testing.B, long time.Duration) (held float64) {
 		}
 	}
 	config := daemon.Config{
-		Meta: etcdmeta.Database{Client: l.client(b), Prefix: "nova/"}, Dials: l.env.Dials, Log: slog.New(slog.DiscardHandler),
+		Meta: etcd.Database{Client: l.client(b), Prefix: "nova/"}, Dials: l.env.Dials, Log: slog.New(slog.DiscardHandler),
 		S3:      l.s3,
 		Buckets: [core.Classes][]string{{bucket}, {bucket}},
 	}

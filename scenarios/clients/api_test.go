@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/testkit/memory"
 	"nova/internal/testkit/tier"
-	"nova/prod/front"
-	"nova/prod/front/memory"
+	"nova/prod/api"
 )
 
 // example is a command of the page, and what it prints.
@@ -43,7 +43,7 @@ func TestExamplesOfTheInterface(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := httptest.NewServer(front.New(front.Config{Service: memory.New("nova-default")}))
+	s := httptest.NewServer(api.New(api.Config{Service: memory.New("nova-default")}))
 	t.Cleanup(s.Close)
 	home := t.TempDir()
 	rc := fmt.Sprintf("connect-to = \"127.0.0.1:7070:%s\"\n", s.Listener.Addr())

@@ -13,7 +13,7 @@ import (
 	"nova/prod/embedded"
 	"nova/prod/mirror"
 	"nova/prod/s2"
-	"nova/prod/s3store"
+	"nova/prod/store"
 	"nova/scenarios/internal/fleet"
 )
 
@@ -138,13 +138,13 @@ func TestAnUnfitTargetIsRefusedAndReported(t *testing.T) {
 func TestACopyInAVersionedBucket(t *testing.T) {
 	tier.Processes(t)
 	r := newRig(t)
-	store, err := embedded.StartVersityProcess(t.Context(), embedded.ProcessConfig{Buckets: []string{"kept"}, Versioned: true})
+	objects, err := embedded.StartVersityProcess(t.Context(), embedded.ProcessConfig{Buckets: []string{"kept"}, Versioned: true})
 	must(t, err)
-	t.Cleanup(func() { must(t, store.Stop()) })
+	t.Cleanup(func() { must(t, objects.Stop()) })
 	run := func(succeeds bool, says string, args ...string) {
 		t.Helper()
-		command := exec.CommandContext(t.Context(), string(r.nova), append(args, "--s3", store.S3.URL)...)
-		command.Env = []string{"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=" + store.S3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + store.S3.SecretKey}
+		command := exec.CommandContext(t.Context(), string(r.nova), append(args, "--s3", objects.S3.URL)...)
+		command.Env = []string{"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=" + objects.S3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + objects.S3.SecretKey}
 		if out, err := command.CombinedOutput(); (err == nil) != succeeds || !strings.Contains(string(out), says) {
 			t.Fatalf("nova %s: %v, want %q:\n%s", args, err, says, out)
 		}
@@ -165,7 +165,7 @@ func TestACopyInAVersionedBucket(t *testing.T) {
 
 	key, err := filepath.Rel(r.path("data/objects/local"), slot)
 	must(t, err)
-	bucket, err := mirror.Connect(s3store.Config{URL: store.S3.URL, AccessKey: store.S3.AccessKey, SecretKey: store.S3.SecretKey, Prefix: "nova"}, "kept")
+	bucket, err := mirror.Connect(store.Config{URL: objects.S3.URL, AccessKey: objects.S3.AccessKey, SecretKey: objects.S3.SecretKey, Prefix: "nova"}, "kept")
 	must(t, err)
 	defer bucket.Endpoint().Close()
 	_, err = bucket.Delete(t.Context(), []string{key})

@@ -11,12 +11,12 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/dirstore"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
-	"nova/prod/s3store"
+	"nova/prod/meta/etcd"
+	"nova/prod/store"
+	"nova/prod/store/dir"
 )
 
 // heldBack is a log that notices requests which were not sent because of the clock.
@@ -27,7 +27,7 @@ func (h *heldBack) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// That the hold ends after an hour is tested in prod/dirstore.
+// That the hold ends after an hour is tested in prod/store/dir.
 //
 // Spec C7, G11.
 func TestAClockAYearAheadDeletesNothing(t *testing.T) {
@@ -36,13 +36,13 @@ func TestAClockAYearAheadDeletesNothing(t *testing.T) {
 	var ahead atomic.Int64
 	var held heldBack
 	now := func() core.Ms { return daemon.WallClock() + core.Ms(ahead.Load()) }
-	ctx, dir, log := t.Context(), t.TempDir(), slog.New(slog.NewTextHandler(&held, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	objects, err := dirstore.Own(ctx, dirstore.Config{Dir: dir, Now: now, Log: log, OnFailure: func(err error) { t.Error(err) }})
+	ctx, folder, log := t.Context(), t.TempDir(), slog.New(slog.NewTextHandler(&held, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	objects, err := dir.Own(ctx, dir.Config{Dir: folder, Now: now, Log: log, OnFailure: func(err error) { t.Error(err) }})
 	must(t, err)
 	defer objects.Close()
 	config := daemon.Config{
-		Meta: etcdmeta.Database{Client: embeddedtest.Start(t).Client(), Prefix: "nova/"}, S3: s3store.Config{Backend: objects},
-		Buckets: [core.Classes][]string{{dirstore.Name}, {dirstore.Name}}, Dials: daemon.Local(), Clock: now, Log: log,
+		Meta: etcd.Database{Client: embeddedtest.Start(t).Client(), Prefix: "nova/"}, S3: store.Config{Backend: objects},
+		Buckets: [core.Classes][]string{{dir.Name}, {dir.Name}}, Dials: daemon.Local(), Clock: now, Log: log,
 	}
 	_, err = daemon.Init(ctx, config, daemon.InitOptions{Name: "test"})
 	must(t, err)
@@ -69,7 +69,7 @@ func TestAClockAYearAheadDeletesNothing(t *testing.T) {
 	must(t, err)
 	var settled []string
 	await(t, "the record is rewritten", func() bool {
-		settled, _ = filepath.Glob(dir + "/local/*/data/*/*/*/*")
+		settled, _ = filepath.Glob(folder + "/local/*/data/*/*/*/*")
 		return len(settled) > 0
 	})
 

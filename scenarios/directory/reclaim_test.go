@@ -16,11 +16,11 @@ import (
 
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/datadir"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/daemon"
-	"nova/prod/dirstore"
+	"nova/prod/datadir"
+	"nova/prod/store/dir"
 	"nova/scenarios/internal/fleet"
 )
 
@@ -45,7 +45,7 @@ type savedObject struct {
 func newLeaky(t *testing.T) *leaky {
 	r := newRig(t)
 	l := &leaky{rig: r, data: r.path("data"), server: r.start(r.server("data", localDials))}
-	clusters, err := filepath.Glob(filepath.Join(datadir.ObjectsDir(l.data), dirstore.Name, "*", "nova"))
+	clusters, err := filepath.Glob(filepath.Join(datadir.ObjectsDir(l.data), dir.Name, "*", "nova"))
 	must(t, err)
 	l.objects = filepath.Dir(clusters[0])
 	settings, err := datadir.ReadSettings(l.data)
@@ -183,7 +183,7 @@ func (l *leaky) plant(t *testing.T) (leaks []savedObject, onlyCopy, committing s
 	name.Revision++
 	committing.key = name.Key()
 	derived, shard := name.Derived().Key(), keys.ShardOfObject(committing.key, daemon.Local().Shards)
-	intent := format.Intent{Store: dirstore.Name, Birth: daemon.WallClock(), Shared: true, Generation: name.Inc.Generation, CreatedRev: name.Inc.CreatedRev}
+	intent := format.Intent{Store: dir.Name, Birth: daemon.WallClock(), Shared: true, Generation: name.Inc.Generation, CreatedRev: name.Inc.CreatedRev}
 	_, err := l.etcd.Txn(t.Context()).Then(
 		clientv3.OpDelete(l.markers(deleted)[0]),
 		clientv3.OpPut("nova/"+keys.DueOrphan(shard, derived), intent.Encode()),

@@ -10,8 +10,8 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/memstores"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 	"nova/sim/world"
 )
 
@@ -54,7 +54,7 @@ func (f faultsOf) StoreTrip(q *memstores.Request) memstores.Trip {
 	at := f.net.at(f.p, toObject, q.Bucket+"/"+q.Key)
 	way := at.way()
 	_, inCluster, _ := strings.Cut(cmp.Or(q.Key, q.HTTP.URL.Query().Get("prefix")), "/")
-	at.aim(q.HTTP.Method+" "+firstPart(strings.TrimPrefix(inCluster, s3store.Reserved)), &way)
+	at.aim(q.HTTP.Method+" "+firstPart(strings.TrimPrefix(inCluster, store.Reserved)), &way)
 	f.p.meddle(q, &way)
 	return way
 }
@@ -121,8 +121,8 @@ type session struct {
 	address *metaAddress
 }
 
-// Session begins a session; see exec.Database.
-func (d *database) Session(ttl core.Ms, _ *slog.Logger) (exec.Session, error) {
+// Session begins a session; see driver.Database.
+func (d *database) Session(ttl core.Ms, _ *slog.Logger) (driver.Session, error) {
 	return &session{d.NewSession(ttl), d.s, d.net, d.p, d.address}, nil
 }
 

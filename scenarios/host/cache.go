@@ -14,7 +14,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/cache"
-	"nova/prod/s3store"
+	"nova/prod/store"
 	"nova/sim/world"
 )
 
@@ -60,12 +60,12 @@ func (r *run) fillCache() (again func()) {
 	again = func() {
 		config := r.config(&process{name: "reader"}).S3
 		config.URL = "http://cache"
-		end, err := s3store.Connect(config)
+		end, err := store.Connect(config)
 		if err != nil {
 			panic(err)
 		}
 		defer end.Close()
-		store, _ := end.Store(home, s3store.Bucket{Name: home}) // The name is valid.
+		store, _ := end.Store(home, store.Bucket{Name: home}) // The name is valid.
 		for _, op := range reads {
 			want := r.s.apply(op, world.When{Admitted: now()})
 			op.Key = cluster.ID + "/" + op.Key

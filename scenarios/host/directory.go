@@ -12,8 +12,8 @@ import (
 	"nova/core"
 	"nova/internal/testkit/memfs"
 	"nova/internal/testkit/memstores"
-	"nova/prod/dirstore"
-	"nova/prod/s3store"
+	"nova/prod/store"
+	"nova/prod/store/dir"
 	"nova/sim/world"
 )
 
@@ -29,7 +29,7 @@ type directory struct {
 	disk    *memfs.Disk
 	draw    *rand.Rand
 	process *memfs.Process // of the server
-	owner   atomic.Pointer[dirstore.Owner]
+	owner   atomic.Pointer[dir.Owner]
 	syncs   chan heldSync // takes one only while a fault waits for it
 	failed  chan error    // the owner has asked the process to end
 }
@@ -43,7 +43,7 @@ type heldSync struct {
 // runOnADirectory has users work on a server whose machine loses its power, whose syncs fail, and whose disk fills.
 func (l Life) runOnADirectory() Report {
 	drawn := drawShape(l.Seed)
-	l.shape = shape{servers: 1, directory: true, weather: stormy, buckets: [core.Classes][]string{{dirstore.Name}, {dirstore.Name}},
+	l.shape = shape{servers: 1, directory: true, weather: stormy, buckets: [core.Classes][]string{{dir.Name}, {dir.Name}},
 		unprobed: true, encrypted: drawn.encrypted, recent: drawn.recent, batch: drawn.batch}
 	l.Dials = func(d *core.Dials) { d.PartMin, d.PartMax, d.PartCount = d.OutputCap, 4<<30, 1 }
 	r := l.begin()
@@ -74,11 +74,11 @@ func (r *run) newDirectory() *directory {
 }
 
 func (d *directory) tellJudges(path, bytes string, exists bool) {
-	key, isObject := strings.CutPrefix(path, objectsDir+"/"+dirstore.Name+"/")
+	key, isObject := strings.CutPrefix(path, objectsDir+"/"+dir.Name+"/")
 	if !isObject {
 		return
 	}
-	object, at := core.Obj{Store: dirstore.Name}, world.When{Admitted: now()}
+	object, at := core.Obj{Store: dir.Name}, world.When{Admitted: now()}
 	inCluster, own := memstores.OwnKey(key)
 	if object.Key = key; own {
 		object.Key = inCluster
@@ -116,7 +116,7 @@ func (d *directory) own() {
 	for {
 		failed := make(chan error, 1)
 		d.process, d.failed = d.disk.Start(d.beforeCall), failed
-		owner, err := dirstore.Own(context.Background(), dirstore.Config{Dir: objectsDir, FS: d.process, Log: d.log, OnFailure: func(err error) { failed <- err }})
+		owner, err := dir.Own(context.Background(), dir.Config{Dir: objectsDir, FS: d.process, Log: d.log, OnFailure: func(err error) { failed <- err }})
 		if err == nil {
 			d.owner.Store(owner)
 			return
@@ -134,11 +134,11 @@ func (d *directory) empty() {
 }
 
 // configOf returns how a process reaches the objects: a server as their owner, and a command beside it.
-func (d *directory) configOf(p *process) s3store.Config {
+func (d *directory) configOf(p *process) store.Config {
 	if p.node != nil {
-		return s3store.Config{Backend: d.owner.Load().Store, SinglePut: true}
+		return store.Config{Backend: d.owner.Load().Store, SinglePut: true}
 	}
-	return s3store.Config{Backend: must(dirstore.OpenIn(d.disk.Start(func(memfs.Call, string) error { return nil }), objectsDir)), SinglePut: true}
+	return store.Config{Backend: must(dir.OpenIn(d.disk.Start(func(memfs.Call, string) error { return nil }), objectsDir)), SinglePut: true}
 }
 
 // injectFault injects one, mostly just before one of the next syncs.

@@ -17,7 +17,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // behindQuirk runs a test whose requests to the buckets first pass a function. That returns a status
@@ -41,11 +41,11 @@ func behindQuirk(t *testing.T, quirk func(http.ResponseWriter, *http.Request) in
 }
 
 // onlyCluster returns the store std, and the cluster that it has.
-func onlyCluster(ctx context.Context, c s3store.Config) (*s3store.Store, format.Cluster) {
-	plain := must(s3store.Connect(c))
+func onlyCluster(ctx context.Context, c store.Config) (*store.Store, format.Cluster) {
+	plain := must(store.Connect(c))
 	defer plain.Close()
-	c.Cluster = must(must(plain.Store("std", s3store.Bucket{Name: "std"})).Clusters(ctx))[0]
-	return must(must(s3store.Connect(c)).Store("std", s3store.Bucket{Name: "std"})), c.Cluster
+	c.Cluster = must(must(plain.Store("std", store.Bucket{Name: "std"})).Clusters(ctx))[0]
+	return must(must(store.Connect(c)).Store("std", store.Bucket{Name: "std"})), c.Cluster
 }
 
 func TestTheProbeOfADistantStoreIsShort(t *testing.T) {
@@ -89,7 +89,7 @@ func TestTheProbesCreatesRaceAndNeedAWinner(t *testing.T) {
 		}
 		s, _ := onlyCluster(ctx, config.S3)
 		defer s.Endpoint().Close()
-		if _, err := s.Probe(ctx); err == nil || errors.Is(err, s3store.ErrAbility) {
+		if _, err := s.Probe(ctx); err == nil || errors.Is(err, store.ErrAbility) {
 			t.Errorf("without a winner: %v", err)
 		}
 	})
@@ -127,7 +127,7 @@ func TestAStoreThatTakesOneWriteASecondToAKey(t *testing.T) {
 			if err := s.WriteCluster(ctx, cluster, format.Newest()); err != nil {
 				t.Error(err)
 			}
-			if _, err := s.Delete(ctx, []string{s3store.ProbePrefix + "twice"}); err != nil {
+			if _, err := s.Delete(ctx, []string{store.ProbePrefix + "twice"}); err != nil {
 				t.Error(err)
 			}
 		}

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
 // wholeAPI returns what ledger.noteDrawn must see. It is derived from the product, so it grows with it.
 func wholeAPI(t *testing.T) []string {
-	all := slices.DeleteFunc(front.Routes(), func(route string) bool { return strings.HasPrefix(route, "/") })
+	all := slices.DeleteFunc(api.Routes(), func(route string) bool { return strings.HasPrefix(route, "/") })
 	var route string
 	for _, text := range stringsOf(t, "front/route.go", `(?s)var honoured = .*?\n}`) {
 		if strings.Contains(text, " /v1/") {

@@ -10,7 +10,7 @@ import (
 
 // engine is what a run's metastore behaves like, and what its servers are told about it.
 type engine struct {
-	// pebble refuses the revisions that internal/pebblemeta would not keep. Any kind of run may have it, since
+	// pebble refuses the revisions that prod/meta/pebble would not keep. Any kind of run may have it, since
 	// all kinds run the same readers.
 	pebble bool
 	// embedded tells the servers of nova serve --data that the metastore runs in their process.

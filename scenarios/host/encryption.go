@@ -73,7 +73,7 @@ func (l *ledger) judgeSecrecy(c *world.Change) {
 }
 
 // decodeChunk returns the timestamps and the plain bodies of a chunk's records. It is a second reader of
-// the stored form, written from the documentation of prod/daemon/internal/records and prod/internal/encrypt.
+// the stored form, written from the documentation of prod/star/records and prod/api/encrypt.
 func (l *ledger) decodeChunk(stream uint64, chunk string) (stamps []uint64, bodies [][]byte) {
 	d := l.descriptor(stream)
 	rest := bytes.NewBufferString(chunk[1:])

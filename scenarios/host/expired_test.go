@@ -10,8 +10,8 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/tier"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/s2"
 	"nova/prod/streams"
 )
@@ -116,7 +116,7 @@ func TestASlowReaderSeesALongerPolicy(t *testing.T) {
 	withReader(t, 0, func(_ *run, session *daemon.Session, id uint64, _ *atomic.Int64) {
 		ctx, service := context.Background(), streams.New(session, nil)
 		next, err := session.Read(ctx, id, 0, 0, func(*daemon.Record) error {
-			_, err := service.ChangeStream(ctx, front.Address{Basin: basin, Stream: "s"}, func(c s2.StreamConfig) (s2.StreamConfig, error) {
+			_, err := service.ChangeStream(ctx, api.Address{Basin: basin, Stream: "s"}, func(c s2.StreamConfig) (s2.StreamConfig, error) {
 				c.RetentionPolicy = &s2.RetentionPolicy{AgeSecs: 3600}
 				return c, nil
 			})

@@ -17,7 +17,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // mirrored is a bucket of another S3 server, into which operators copy the cluster with nova backup copy.
@@ -123,7 +123,7 @@ func (m *mirrored) server(overwrites bool, latency time.Duration) http.Handler {
 }
 
 func isWriteToCopy(q *http.Request) bool {
-	return q.Method == http.MethodPut && !strings.Contains(q.URL.Path, s3store.ProbePrefix)
+	return q.Method == http.MethodPut && !strings.Contains(q.URL.Path, store.ProbePrefix)
 }
 
 func upTo(rng *rand.Rand, most time.Duration) time.Duration {
@@ -203,7 +203,7 @@ func (m *mirrored) keepSnapshot() {
 const copiesHost = "copies"
 
 // reach returns how a process reaches the copy.
-func (m *mirrored) reach(p *process) s3store.Config {
+func (m *mirrored) reach(p *process) store.Config {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		w, err := m.door.dial(ctx, p)
 		if err != nil {
@@ -211,12 +211,12 @@ func (m *mirrored) reach(p *process) s3store.Config {
 		}
 		return w, nil
 	}
-	return s3store.Config{URL: "http://" + copiesHost, AccessKey: "key", SecretKey: "secret", Dial: dial}
+	return store.Config{URL: "http://" + copiesHost, AccessKey: "key", SecretKey: "secret", Dial: dial}
 }
 
 // copy is nova backup copy.
 func (m *mirrored) copy(ctx context.Context, p *process, acceptLoss bool) (mirror.Result, error) {
-	to := mirror.Target{Place: "s3://" + home, Open: func(context.Context) (s3store.Config, error) { return m.reach(p), nil }}
+	to := mirror.Target{Place: "s3://" + home, Open: func(context.Context) (store.Config, error) { return m.reach(p), nil }}
 	result, err := mirror.Run(ctx, mirror.Source{Config: m.r.config(p).S3, Store: home}, to, mirror.Options{AcceptLoss: acceptLoss, Limits: m.limits, Log: m.r.log})
 	m.r.log.Info("a copy has ended", "result", result, "err", err)
 	return result, err

@@ -11,7 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 	"nova/sim/world"
 )
 
@@ -85,7 +85,7 @@ func (m *mirrored) damageNow(rng *rand.Rand) {
 
 // damage flips a byte of some objects, shortens them or deletes them. The locks of both stores are held.
 func (m *mirrored) damage(rng *rand.Rand) {
-	const identity = s3store.Reserved + "cluster"
+	const identity = store.Reserved + "cluster"
 	for range 1 + rng.IntN(4) {
 		prefix := pick(rng, keys.SlotsPrefix, keys.SlotsPrefix, keys.SlotsPrefix, "data/", "data/", keys.ManifestsPrefix, keys.PartsPrefix, keys.LogsPrefix, mirror.StatesPrefix, identity)
 		kind := slices.DeleteFunc(m.objects(), func(o storedObject) bool {
@@ -114,7 +114,7 @@ func (m *mirrored) isDamaged() (damaged bool) {
 	state, listed := m.state()
 	m.s.locked(func() {
 		damaged = state.Whole == "" || len(state.Among(listed)) < len(state.Objects) || slices.ContainsFunc(m.harmed, func(h harmedObject) bool {
-			needed := h.key == s3store.Reserved+"cluster" || len(state.Among([]core.Item{{Key: h.key, Size: h.Size()}})) > 0
+			needed := h.key == store.Reserved+"cluster" || len(state.Among([]core.Item{{Key: h.key, Size: h.Size()}})) > 0
 			return needed && h.in.Bucket(home).Lookup(h.Key) == h.left
 		})
 	})

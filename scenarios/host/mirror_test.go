@@ -12,7 +12,7 @@ import (
 	"nova/core"
 	"nova/internal/testkit/tier"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
 	"nova/sim/world"
 )
 
@@ -158,7 +158,7 @@ func TestALargeCopyIsReadBackWholeAfterItsClusterWasNamedAgain(t *testing.T) {
 		_, _ = m.copyAndJudge(context.Background(), p, false) // It judges the error.
 		m.s.locked(func() {
 			for _, o := range m.objects() {
-				if o.key == s3store.Reserved+"cluster" {
+				if o.key == store.Reserved+"cluster" {
 					o.in.Bucket(home).Remove(o.Key)
 				}
 			}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"nova/core/restore"
-	"nova/internal/commands/transfer"
 	"nova/prod/client"
+	"nova/prod/transfer"
 )
 
 // recoverNumbers recovers the stream as it is after the task. The result must have each record at its number,

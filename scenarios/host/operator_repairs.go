@@ -16,7 +16,7 @@ import (
 	"nova/core/incident"
 	"nova/core/keys"
 	"nova/prod/daemon"
-	"nova/prod/s3store"
+	"nova/prod/store"
 	"nova/sim/world"
 )
 
@@ -252,7 +252,7 @@ func (o *repairer) fileIncidents() command {
 // harmIdentity loses or damages the object that says whose a bucket is. The repair must write the
 // same object again, and none into another bucket.
 func (o *repairer) harmIdentity() command {
-	cluster, key := o.membership().Cluster, o.ownFolder()+s3store.Reserved+"cluster"
+	cluster, key := o.membership().Cluster, o.ownFolder()+store.Reserved+"cluster"
 	bucket := pick(o.draw, slices.Concat(o.shape.buckets[:]...)...)
 	text := func() (text string) {
 		o.s.locked(func() {

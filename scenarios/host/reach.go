@@ -145,7 +145,7 @@ func (f *failure) shareOfTry(i *injection) float64 {
 	case f.broken && !f.needsLeader(), i.hop == toLease: // A lease that is lost shows as a change of leader.
 		return 0
 	case i.hop == toReadRows:
-		return 1.0 / 4 // exec.Options.Tries
+		return 1.0 / 4 // driver.Options.Tries
 	case i.hop == toWriteRows && !strings.HasPrefix(f.route, http.MethodGet) && f.route != appendRoute:
 		return 1 // A transaction is sent once.
 	case i.hop == toObject && strings.HasPrefix(object, keys.SlotsPrefix):

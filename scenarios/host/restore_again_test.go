@@ -12,7 +12,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/exec"
+	"nova/prod/driver"
 	"nova/sim/world"
 )
 
@@ -86,7 +86,7 @@ func TestARestoreDeletesEarlierRowsInSteps(t *testing.T) {
 
 // slowPages delays the reads of a backup.
 type slowPages struct {
-	exec.Database
+	driver.Database
 	delay time.Duration
 }
 

@@ -14,14 +14,14 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/prod/api"
 	"nova/prod/budget"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/journal"
 	"nova/prod/s2"
-	"nova/prod/s3store"
+	"nova/prod/server"
+	"nova/prod/store"
 	"nova/prod/streams"
-	"nova/prod/wiring"
 )
 
 // buckets are those of each class, unless the shape of a run has others.
@@ -124,7 +124,7 @@ func (r *run) config(p *process) (c daemon.Config) {
 	c = daemon.Config{
 		Meta: r.s.database(r.net, p, r.s.address), Dials: r.dials, Buckets: r.shape.buckets,
 		Log: r.log.With("process", p.name), Clock: func() core.Ms { return now() + p.ahead }, Unprobed: r.shape.unprobed,
-		S3: s3store.Config{URL: "http://s3", AccessKey: "key", SecretKey: "secret"},
+		S3: store.Config{URL: "http://s3", AccessKey: "key", SecretKey: "secret"},
 	}
 	c.S3.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return r.dialStore(ctx, p, address) }
 	if r.shape.cache && strings.HasPrefix(p.name, "auditor") {
@@ -201,11 +201,11 @@ func (r *run) newProcess(n *node, life int) *process {
 
 // star is the life of a star's process.
 func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) {
-	others := front.StarTransport(nil).(*http.Transport)
+	others := api.StarTransport(nil).(*http.Transport)
 	others.DialContext = r.dialStars(p)
 	defer others.CloseIdleConnections()
-	parts, first := wiring.New(c.Log), n.door.Load() == nil || r.shape.deployed
-	roles := wiring.Roles{API: front.Config{Stars: others, Domain: domain}, Tokens: cmp.Or(p.tokensFile, r.tokensFile), Together: r.shape.together, ShutdownDelay: r.shape.shutdownDelay}
+	parts, first := server.New(c.Log), n.door.Load() == nil || r.shape.deployed
+	roles := server.Roles{API: api.Config{Stars: others, Domain: domain}, Tokens: cmp.Or(p.tokensFile, r.tokensFile), Together: r.shape.together, ShutdownDelay: r.shape.shutdownDelay}
 	roles.TenantLimits = r.shape.tenants
 	name := n.name
 	if r.shape.takesOver && !p.isPlain {
@@ -246,8 +246,8 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 
 // auditor is the life of an auditor's process.
 func (r *run) auditor(ctx context.Context, n *node, _ *process, c *daemon.Cluster) {
-	parts := wiring.New(c.Log)
-	r.live(ctx, n, c, parts, wiring.Roles{Auditors: []daemon.AuditorConfig{r.auditorConfig(n.name)}})
+	parts := server.New(c.Log)
+	r.live(ctx, n, c, parts, server.Roles{Auditors: []daemon.AuditorConfig{r.auditorConfig(n.name)}})
 	for _, a := range parts.Auditors {
 		if err := a.Err(); err != nil && !r.refusesMetastore(err) {
 			r.s.blame("an auditor has ended: " + err.Error())
@@ -257,7 +257,7 @@ func (r *run) auditor(ctx context.Context, n *node, _ *process, c *daemon.Cluste
 
 // live runs a process until ctx ends, a part fails, or a fault ends it, perhaps during its start.
 // Unless it is killed, it ends in good order.
-func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *wiring.Process, roles wiring.Roles) {
+func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *server.Process, roles server.Roles) {
 	life, stop := context.WithCancel(ctx)
 	var killed atomic.Bool
 	p := n.p.Load()

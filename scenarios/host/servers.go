@@ -13,9 +13,9 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
-	"nova/prod/etcdmeta"
-	"nova/prod/overview"
+	"nova/prod/meta/etcd"
 	"nova/prod/s2"
+	"nova/prod/status"
 )
 
 // serverRuns are the runs of several servers, each with a star and an auditor.
@@ -88,16 +88,16 @@ func (u *user) readyServers() []*node {
 // observed is the metastore as nova status reaches it.
 type observed struct{ *database }
 
-func (observed) Health(context.Context) ([]etcdmeta.Member, error) {
-	return []etcdmeta.Member{{Name: "model", Answers: true}}, nil
+func (observed) Health(context.Context) ([]etcd.Member, error) {
+	return []etcd.Member{{Name: "model", Answers: true}}, nil
 }
 
 // status is that of an operator who reaches the metastore, and does not ask the buckets.
-func (r *run) status() overview.Status {
+func (r *run) status() status.Status {
 	meta := observed{r.config(&process{name: "status"}).Meta.(*database)}
-	return overview.StatusOf(context.Background(), overview.Config{
-		Dials: r.dials, Buckets: r.shape.buckets, NoS3: overview.ErrNotWanted,
-		Postgres: func(context.Context) (overview.Metastore, error) { return meta, nil },
+	return status.StatusOf(context.Background(), status.Config{
+		Dials: r.dials, Buckets: r.shape.buckets, NoS3: status.ErrNotWanted,
+		Postgres: func(context.Context) (status.Metastore, error) { return meta, nil },
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/overview"
+	"nova/prod/status"
 )
 
 const (
@@ -145,10 +145,10 @@ func (l Life) runWithAGeneralOutage() Report {
 		}
 		expectReady()
 	}
-	status := r.status()
-	named := slices.ContainsFunc(status.Reasons, func(reason string) bool { return strings.Contains(reason, "fails requests of clients") })
-	if status.Verdict == overview.Healthy || !named && lost[0] != toMetastore {
-		r.s.blame(fmt.Sprintf("every append has failed for a minute, and status says %s: %q", status.Verdict, status.Reasons))
+	report := r.status()
+	named := slices.ContainsFunc(report.Reasons, func(reason string) bool { return strings.Contains(reason, "fails requests of clients") })
+	if report.Verdict == status.Healthy || !named && lost[0] != toMetastore {
+		r.s.blame(fmt.Sprintf("every append has failed for a minute, and status says %s: %q", report.Verdict, report.Reasons))
 	}
 	return u.expectRecovery(topics)
 }
@@ -165,8 +165,8 @@ func (u *user) expectRecovery(topics []*topic) Report {
 		return ""
 	})
 	r.await(healthyWithin, func() string {
-		if status := r.status(); status.Verdict != overview.Healthy {
-			return fmt.Sprintf("all is well again, and status says %q", status.Reasons)
+		if report := r.status(); report.Verdict != status.Healthy {
+			return fmt.Sprintf("all is well again, and status says %q", report.Reasons)
 		}
 		return ""
 	})

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"nova/core/keys"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 const (
@@ -132,7 +132,7 @@ func (d *deploys) startFirst(start firstStart) {
 	if over(); d.current == nil {
 		return
 	}
-	d.s.PutBeside(d.clusterID()+"/"+s3store.CopiesKey, "yes") // See Life.begin.
+	d.s.PutBeside(d.clusterID()+"/"+store.CopiesKey, "yes") // See Life.begin.
 	d.eventually("the default basin is made", func() bool { return len(d.rowsUnder(keys.Basin(basin))) > 0 })
 	d.topics = append(d.u.ledBy(2, d.current.node), &topic{name: "deleted", stamped: true})
 	_ = d.u.createStream(basin, d.topics[2].name, d.topics[2].settings()) // It is judged.

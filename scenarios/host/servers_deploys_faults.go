@@ -16,14 +16,14 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
 	"nova/prod/daemon"
-	"nova/prod/wiring"
+	"nova/prod/server"
 )
 
 // launch is a process of nova serve before it begins.
 type launch struct {
 	*process
 	config *daemon.Config
-	server *wiring.Server
+	server *server.Server
 	exits  func(error) // expects that the process exits by itself; or nil
 }
 

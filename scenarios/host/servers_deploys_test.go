@@ -14,7 +14,7 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // One seed in deploysEvery has deploys.
@@ -74,7 +74,7 @@ func TestAProbeThatHangsDelaysATakeoverOnlyBriefly(t *testing.T) {
 			d.launch(d.spare()[0], func(l *launch) {
 				l.config.Unprobed = false
 				l.meddler.Store(new(meddler(func(q *memstores.Request, trip *memstores.Trip) {
-					if q != nil && q.HTTP.Method == http.MethodGet && strings.Contains(q.Key, s3store.ProbePrefix) && !hung.Swap(true) {
+					if q != nil && q.HTTP.Method == http.MethodGet && strings.Contains(q.Key, store.ProbePrefix) && !hung.Swap(true) {
 						trip.Back = time.Minute
 					}
 				})))

@@ -11,7 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
 	"nova/prod/daemon"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // stepsOfAnUpgrade is more requests than an upgrade sends.
@@ -54,7 +54,7 @@ func (d *deploys) upgradeUntil(step int, from format.Version, keepsDirectory boo
 		d.u.require(m.IsCurrent() && requests.Load() > 0, "a server serves %s, after %d requests of an upgrade", m.Upgrade, requests.Load())
 		d.s.locked(func() {
 			for _, bucket := range d.s.beside.Buckets() {
-				if mark := bucket.Lookup(m.ID + "/" + s3store.Reserved + "cluster"); mark != nil && !strings.Contains(mark.Tail(mark.Size()), format.Newest().Notice()) {
+				if mark := bucket.Lookup(m.ID + "/" + store.Reserved + "cluster"); mark != nil && !strings.Contains(mark.Tail(mark.Size()), format.Newest().Notice()) {
 					d.s.say("after an upgrade, bucket " + string(bucket.Name) + " admits earlier releases")
 				}
 			}
@@ -74,7 +74,7 @@ func (d *deploys) setFormat(at *metaAddress, v format.Version) {
 	config.Meta = d.s.database(d.net, p, at)
 	c := must(daemon.Open(ctx, config))
 	defer c.Close()
-	session, endpoint := must(c.NewSession(nil)), must(s3store.Connect(config.S3))
+	session, endpoint := must(c.NewSession(nil)), must(store.Connect(config.S3))
 	defer endpoint.Close()
 	m := c.Identity()
 	if m.Upgrade = (format.Upgrade{}); v > format.Format1 {

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/prod/api"
 	"nova/prod/budget"
 	"nova/prod/daemon"
-	"nova/prod/front"
 )
 
 func newRand(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, stream)) }
@@ -46,11 +46,11 @@ type shape struct {
 	staging          bool // auditors keep slots on a bad disk
 	absorbsAsShipped bool // stars absorb by daemon.DefaultDials
 	shippedDials     bool // all dials are daemon.DefaultDials
-	together         bool // see wiring.Roles
+	together         bool // see server.Roles
 	shutdownDelay    time.Duration
 	skew             core.Ms // between the clocks of two processes, at most
 	batch            daemon.BatchLimits
-	tenants          front.TenantLimits
+	tenants          api.TenantLimits
 
 	process      int64 // bytes that a process divides among its pools; 0 is the default
 	socketBuffer int   // bytes of a star's answer that a connection takes unread; 0: all

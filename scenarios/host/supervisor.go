@@ -13,10 +13,10 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/exec"
-	"nova/prod/front"
-	"nova/prod/wiring"
+	"nova/prod/driver"
+	"nova/prod/server"
 	"nova/sim/world"
 )
 
@@ -94,12 +94,12 @@ func (r *run) followRestored(a *metaAddress) {
 	}
 }
 
-// sharedDatabase implements wiring.Database.
+// sharedDatabase implements server.Database.
 type sharedDatabase struct{ *database }
 
 // Session begins a session whose Close always gives the lease back. A question is shorter than a lock's
 // life here, unlike in production, so a lock that stayed would leave a server silent for a whole question.
-func (d sharedDatabase) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
+func (d sharedDatabase) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
 	s, err := d.database.Session(ttl, log)
 	return releasingSession{s.(*session)}, err
 }
@@ -209,17 +209,17 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	r.s.locked(func() { p.address = n.address })
 	config.Meta = sharedDatabase{r.s.database(r.net, p, p.address)}
 	r.engine.describe(&config, r.shape.takesOver)
-	server := wiring.Server{
+	server := server.Server{
 		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: !r.shape.takesOver, Log: config.Log,
 		Options: daemon.RestoreOptions{IssuedTokens: r.leftInUnit()},
 		CheckFiles: func() (err error) {
 			if p.tokensFile != "" {
-				_, err = front.ReadTokens(p.tokensFile, config.Log)
+				_, err = api.ReadTokens(p.tokensFile, config.Log)
 			}
 			return err
 		},
-		Connect: func(context.Context) (wiring.Connection, error) {
-			return wiring.Connection{Config: config, Name: "the database", Close: func() {}}, nil
+		Connect: func(context.Context) (server.Connection, error) {
+			return server.Connection{Config: config, Name: "the database", Close: func() {}}, nil
 		},
 		RunRestore: func(ctx context.Context, c daemon.Config, o daemon.RestoreOptions) error {
 			return r.runRestore(ctx, n, c, o)

@@ -6,16 +6,16 @@ import (
 	"strings"
 	"time"
 
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
 // floodBytes is the length of a flooding tenant's records. The ledger and the format add less than floodOverhead.
 const floodBytes, floodOverhead = 2000, 400
 
-func drawTenantLimits(seed uint64) front.TenantLimits {
+func drawTenantLimits(seed uint64) api.TenantLimits {
 	rng := newRand(seed, 82)
-	return front.TenantLimits{
+	return api.TenantLimits{
 		OpenRequests: 4 + rng.Int64N(3), StreamsPerMinute: 1 + rng.Int64N(3),
 		BytesPerSecond: 6000 + rng.Int64N(3000), StoredBytes: 17_000 + rng.Int64N(3000),
 	}
@@ -23,7 +23,7 @@ func drawTenantLimits(seed uint64) front.TenantLimits {
 
 // flood is a tenant who sends one request at a time, by any of its tokens. It counts what has succeeded.
 type flood struct {
-	limits front.TenantLimits
+	limits api.TenantLimits
 	tokens []*user
 
 	created, batches int64

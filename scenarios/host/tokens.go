@@ -13,7 +13,7 @@ import (
 
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -21,16 +21,16 @@ import (
 const lapseWithin = 5 * time.Second
 
 // fileOps has what each right of a tokens file allows: always, without a prefix, and also in all basins.
-var fileOps = map[front.Operation][3]string{
-	front.MayRead:   {opGroups["stream.read"] + " list-streams list-basins", "get-basin-config basin-metrics", "account-metrics list-locations get-default-location"},
-	front.MayAppend: {"append fence"},
-	front.MayManage: {opGroups["basin.write"] + " trim", "create-basin reconfigure-basin delete-basin", opGroups["account.write"] + " list-access-tokens"},
+var fileOps = map[api.Operation][3]string{
+	api.MayRead:   {opGroups["stream.read"] + " list-streams list-basins", "get-basin-config basin-metrics", "account-metrics list-locations get-default-location"},
+	api.MayAppend: {"append fence"},
+	api.MayManage: {opGroups["basin.write"] + " trim", "create-basin reconfigure-basin delete-basin", opGroups["account.write"] + " list-access-tokens"},
 }
 
 // writeTokens makes the file with the administrator's token, and one with drawn rights.
 func (r *run) writeTokens(dir string) error {
-	may := []front.Operation{front.MayRead, front.MayAppend, front.MayManage}
-	right := front.Right{Name: "guest", Basin: pick(r.rng, "*", basin, basinNames[0]), Prefix: pick(r.rng, "", "s/")}
+	may := []api.Operation{api.MayRead, api.MayAppend, api.MayManage}
+	right := api.Right{Name: "guest", Basin: pick(r.rng, "*", basin, basinNames[0]), Prefix: pick(r.rng, "", "s/")}
 	right.May = pick(r.rng, may[:1], may[1:2], may[2:], may[:2], may)
 	scope, reach := s2.Scope{Basins: exactly(right.Basin), Streams: withPrefix(right.Prefix), AccessTokens: withPrefix("")}, 2
 	if right.Basin == "*" {
@@ -43,8 +43,8 @@ func (r *run) writeTokens(dir string) error {
 		ops := fileOps[op]
 		scope.Ops = append(scope.Ops, opsNamed(strings.Join(ops[:reach], " "))...)
 	}
-	admin, first, err := front.NewToken(front.Right{Name: "admin", Basin: "*", May: may})
-	guest, last, bad := front.NewToken(right)
+	admin, first, err := api.NewToken(api.Right{Name: "admin", Basin: "*", May: may})
+	guest, last, bad := api.NewToken(right)
 	r.admin, r.guest = credential{token: admin}, credential{token: guest, limits: &s2.TokenInfo{Scope: scope}}
 	r.tokensFile, r.adminsLine = filepath.Join(dir, "tokens"), first
 	return cmp.Or(err, bad, os.WriteFile(r.tokensFile, slices.Concat(first, last), 0o600))

@@ -15,9 +15,9 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/restore"
-	"nova/internal/commands/transfer"
 	"nova/prod/client"
 	"nova/prod/s2"
+	"nova/prod/transfer"
 )
 
 // recoverer is an operator who runs nova stream recover and nova basin recover on the streams of a run.

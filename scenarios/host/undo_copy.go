@@ -7,9 +7,9 @@ import (
 	"reflect"
 	"time"
 
-	"nova/internal/commands/transfer"
 	"nova/prod/client"
 	"nova/prod/s2"
+	"nova/prod/transfer"
 )
 
 // copyResult runs nova copy on what a recovery has made, which nobody changes. The first run may be interrupted, and

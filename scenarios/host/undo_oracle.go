@@ -14,10 +14,10 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/internal/commands/transfer"
 	"nova/internal/model"
 	"nova/prod/client"
 	"nova/prod/s2"
+	"nova/prod/transfer"
 )
 
 // instant is the time of a recovery, with the span that clocks may take for it.

@@ -15,11 +15,11 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/restore"
-	"nova/internal/commands/transfer"
 	"nova/internal/testkit/memstores"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/transfer"
 )
 
 // tenantsUndo is a tenant who deletes a stream, and recovers it under its old name while a producer retries.

@@ -18,7 +18,7 @@ import (
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
-	"nova/prod/wiring"
+	"nova/prod/server"
 	"nova/sim/checks"
 )
 
@@ -169,7 +169,7 @@ func (r *run) readPast(in, name string, at core.Ms) (records []s2.SequencedRecor
 	if len(past.Losses) > 0 {
 		return nil, errors.New(past.Losses[0])
 	}
-	source, stop := wiring.ServePast(past, client.EncryptionKey(usersKey), client.Patience(time.Second))
+	source, stop := server.ServePast(past, client.EncryptionKey(usersKey), client.Patience(time.Second))
 	defer stop()
 	for record, err := range source.Stream(in, name).Read(ctx, client.From(0)) {
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // A first start meets a rival, and withdraws its cluster. Before its delete lands, a takeover finishes that
@@ -22,9 +22,9 @@ func TestAClusterThatIsAdoptedDuringItsWithdrawalStays(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, severalBuckets, func(l Life) Report {
 		d, ctx, maker := l.beginDeploys(), context.Background(), &process{name: "maker"}
-		endpoint := must(s3store.Connect(d.config(&process{name: "rival"}).S3))
+		endpoint := must(store.Connect(d.config(&process{name: "rival"}).S3))
 		defer endpoint.Close()
-		bucket, rival := must(endpoint.Store(home, s3store.Bucket{Name: home})), format.Cluster{ID: strings.Repeat("0", 32), Name: home}
+		bucket, rival := must(endpoint.Store(home, store.Bucket{Name: home})), format.Cluster{ID: strings.Repeat("0", 32), Name: home}
 		var written, deleted sync.Once
 		maker.meddler.Store(new(meddler(func(q *memstores.Request, _ *memstores.Trip) {
 			switch {
@@ -35,7 +35,7 @@ func TestAClusterThatIsAdoptedDuringItsWithdrawalStays(t *testing.T) {
 				})
 			case q.HTTP.Method == http.MethodDelete || q.HTTP.URL.Query().Has("delete"):
 				deleted.Do(func() {
-					must(bucket.Delete(ctx, []string{rival.ID + "/" + s3store.Reserved + "cluster"}))
+					must(bucket.Delete(ctx, []string{rival.ID + "/" + store.Reserved + "cluster"}))
 					d.startFirst(func(nodes []*node) { d.launch(nodes[0], nil) })
 				})
 			}

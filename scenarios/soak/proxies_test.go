@@ -16,11 +16,11 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/memory"
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
-	"nova/prod/front/memory"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
@@ -49,7 +49,7 @@ func TestHAProxysForwardforKeepsBatchesInFlight(t *testing.T) {
 	tier.Soak(t)
 	const batches = 20
 	for _, option := range []string{"", "option forwardfor"} {
-		api, received := front.New(front.Config{Service: memory.New(client.DefaultBasin)}), make(chan int, 2*batches)
+		api, received := api.New(api.Config{Service: memory.New(client.DefaultBasin)}), make(chan int, 2*batches)
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if forwarded := r.Header.Get("X-Forwarded-For") != ""; forwarded != (option != "") {
 				t.Errorf("with %q, the request has the header %v", option, r.Header)

@@ -14,8 +14,8 @@ import (
 
 	"nova/internal/testkit/certtest"
 	"nova/internal/testkit/tier"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
@@ -157,7 +157,7 @@ func (u *unattended) writeSecret(secret string) {
 }
 
 func (u *unattended) newToken() (token, line string) {
-	token, text, err := front.NewToken(front.Right{Basin: "*", May: []front.Operation{front.MayRead, front.MayAppend, front.MayManage}})
+	token, text, err := api.NewToken(api.Right{Basin: "*", May: []api.Operation{api.MayRead, api.MayAppend, api.MayManage}})
 	u.must(err)
 	return token, string(text)
 }

@@ -7,7 +7,7 @@ import (
 
 	"nova/core"
 	"nova/core/law"
-	"nova/drawing"
+	"nova/internal/drawing"
 	"nova/sim"
 	"nova/sim/record"
 	"nova/sim/story"

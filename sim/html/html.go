@@ -8,7 +8,7 @@ import (
 	"html/template"
 	"os"
 
-	"nova/drawing"
+	"nova/internal/drawing"
 	"nova/sim"
 	"nova/sim/record"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"nova/core/keys"
-	"nova/drawing"
+	"nova/internal/drawing"
 	"nova/internal/human"
 	"nova/sim"
 	"nova/sim/story"

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"nova/cmd/internal/cli"
+	"nova/internal/testkit/memory"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/novabin"
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
-	"nova/prod/front/memory"
 )
 
 // rebooting is a server with the stream s, in simulated time.
@@ -30,7 +30,7 @@ type rebooting struct {
 }
 
 func newRebooting(ctx context.Context, t *testing.T) *rebooting {
-	r := &rebooting{T: t, ctx: ctx, api: front.New(front.Config{Service: memory.New(client.DefaultBasin)})}
+	r := &rebooting{T: t, ctx: ctx, api: api.New(api.Config{Service: memory.New(client.DefaultBasin)})}
 	r.start()
 	r.run("create s", "").wantExit(0)
 	return r

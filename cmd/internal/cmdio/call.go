@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/target"
-	"nova/internal/datadir"
 	"nova/internal/remedy"
+	"nova/prod/datadir"
 )
 
 // Call is one run of a command, with the cluster that it acts on.

@@ -12,9 +12,9 @@ import (
 
 	"nova/cmd/internal/cli"
 	"nova/cmd/internal/target"
-	"nova/internal/datadir"
 	"nova/internal/remedy"
-	"nova/prod/dirstore"
+	"nova/prod/datadir"
+	"nova/prod/store/dir"
 )
 
 // Resolve chooses a command's target, and gives each flag that was not typed its value from there.
@@ -48,17 +48,17 @@ func Resolve(c *cobra.Command) (*Call, error) {
 }
 
 // settingsIn reads the directory of a nova serve, of a running nova dev, or of a copy.
-func settingsIn(dir string, n target.Needs) (map[string]string, error) {
-	settings, err := datadir.ReadSettings(dir)
+func settingsIn(folder string, n target.Needs) (map[string]string, error) {
+	settings, err := datadir.ReadSettings(folder)
 	if errors.Is(err, fs.ErrNotExist) {
-		settings, err = datadir.ReadDevSettings(dir)
+		settings, err = datadir.ReadDevSettings(folder)
 	}
-	switch isCopy := errors.Is(err, fs.ErrNotExist) && datadir.HoldsCopy(dir); {
+	switch isCopy := errors.Is(err, fs.ErrNotExist) && datadir.HoldsCopy(folder); {
 	case isCopy && n.Copy:
-		settings = map[string]string{target.ObjectsDir: dir, "standard-bucket": dirstore.Name, "express-bucket": dirstore.Name}
+		settings = map[string]string{target.ObjectsDir: folder, "standard-bucket": dir.Name, "express-bucket": dir.Name}
 	case isCopy && !n.Offline:
 		return nil, fmt.Errorf("%s is a copy, on which no server runs. To check it, run nova verify --data %s. "+
-			"To restore it, which ends it as a copy, run nova serve --data %[2]s --restore", dir, remedy.ShellWord(dir))
+			"To restore it, which ends it as a copy, run nova serve --data %[2]s --restore", folder, remedy.ShellWord(folder))
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("%w: run the command as the user of nova serve or nova dev", err)
 	case err != nil:
@@ -68,7 +68,7 @@ func settingsIn(dir string, n target.Needs) (map[string]string, error) {
 		settings["etcd"] = strings.ReplaceAll(socket, ",", "%2C")
 	}
 	if settings[target.ObjectsDir] != "" { // The directory may have moved.
-		settings[target.ObjectsDir] = datadir.ObjectsDir(dir)
+		settings[target.ObjectsDir] = datadir.ObjectsDir(folder)
 		// An empty setting for S3 would hide the variable that says where nova backup copy writes.
 		maps.DeleteFunc(settings, func(name, value string) bool { return value == "" && target.IsOfStore(name) })
 	}

@@ -8,8 +8,8 @@ import (
 	"nova/cmd/internal/cmdio"
 	"nova/core/format"
 	copies "nova/core/mirror"
-	"nova/internal/datadir"
 	"nova/prod/daemon"
+	"nova/prod/datadir"
 	"nova/prod/mirror"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"nova/cmd/internal/cmdio"
 	"nova/core"
-	"nova/prod/overview"
+	"nova/prod/status"
 )
 
 func parsedCluster(t *testing.T, flags string) *ClusterFlags {
@@ -43,8 +43,8 @@ func TestFlagsThatAProviderWouldIgnoreAreRefused(t *testing.T) {
 }
 
 func TestPricesAreTheProvidersUnlessGiven(t *testing.T) {
-	for flags, want := range map[string]overview.Prices{
-		"s3://a":                             overview.DefaultPrices(),
+	for flags, want := range map[string]status.Prices{
+		"s3://a":                             status.DefaultPrices(),
 		"az://a":                             {Put: 0.0055, Get: 0.00044},
 		"az://a --price-per-1000-puts 0.005": {Put: 0.005, Get: 0.00044},
 	} {

@@ -11,13 +11,13 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/prod/daemon"
-	"nova/prod/pgmeta"
+	"nova/prod/meta/postgres"
 )
 
 // RefuseCopy lets a database pass that has not moved, that running processes use, as after a failover, or
 // whose cluster runs nowhere.
 func (*PostgresFlags) RefuseCopy(ctx context.Context, cfg daemon.Config) error {
-	db := cfg.Meta.(*pgmeta.Database) // connect has made it.
+	db := cfg.Meta.(*postgres.Database) // connect has made it.
 	moved, err := db.HasMoved(ctx)
 	if err != nil {
 		return err
@@ -41,13 +41,13 @@ func renewalWithin(d *core.Dials) time.Duration {
 	return max(time.Duration(d.SessionTTL)*time.Millisecond/2, 3*time.Second)
 }
 
-func markPlace(ctx context.Context, db *pgmeta.Database, log *slog.Logger) {
+func markPlace(ctx context.Context, db *postgres.Database, log *slog.Logger) {
 	if err := db.MarkPlace(ctx); err != nil {
 		log.Warn("the database's place is not recorded, so the next start checks again whether it is a copy", "err", err)
 	}
 }
 
-func refuseIfRunningElsewhere(ctx context.Context, cfg daemon.Config, db *pgmeta.Database, m format.Membership) error {
+func refuseIfRunningElsewhere(ctx context.Context, cfg daemon.Config, db *postgres.Database, m format.Membership) error {
 	if err := daemon.CheckBucket(ctx, cfg, m, ""); err != nil {
 		return err
 	}

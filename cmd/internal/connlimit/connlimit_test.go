@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"nova/prod/budget"
-	"nova/prod/wiring"
+	"nova/prod/server"
 )
 
 // pipes is a listener in memory.
@@ -106,7 +106,7 @@ func TestSilentConnectionsStayUnlessOthersNeedRoom(t *testing.T) {
 		for _, isNeeded := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				listener, quiet := make(pipes), slog.New(slog.DiscardHandler)
-				s := wiring.New(quiet).NewServer(listener, http.NotFoundHandler())
+				s := server.New(quiet).NewServer(listener, http.NotFoundHandler())
 				Apply(s, 1, new(budget.Meter), quiet)
 				go func() { _ = s.Serve(listener) }()
 				defer func() { _ = s.Close(); time.Sleep(time.Minute) }()

@@ -13,14 +13,14 @@ import (
 
 	"nova/internal/human"
 	"nova/internal/remedy"
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
 // Service is the part of streams.Service that applies a file.
 type Service interface {
-	front.Basins
-	front.Streams
+	api.Basins
+	api.Streams
 	ClearBasin(ctx context.Context, name string) error
 }
 
@@ -123,7 +123,7 @@ func (a applier) changeBasin(ctx context.Context, was s2.BasinConfig) (err error
 }
 
 func (a applier) ensureStream(ctx context.Context, name string, declared s2.StreamConfig) error {
-	at, log := front.Address{Basin: a.basin.Name, Stream: name}, a.log.With("stream", name)
+	at, log := api.Address{Basin: a.basin.Name, Stream: name}, a.log.With("stream", name)
 	was, err := a.service.StreamConfig(ctx, at)
 	created := false
 	if s2.HasCode(err, s2.CodeStreamNotFound) {
@@ -143,7 +143,7 @@ func (a applier) ensureStream(ctx context.Context, name string, declared s2.Stre
 	return nil
 }
 
-func (a applier) changeStream(ctx context.Context, at front.Address, was, declared s2.StreamConfig, log *slog.Logger) error {
+func (a applier) changeStream(ctx context.Context, at api.Address, was, declared s2.StreamConfig, log *slog.Logger) error {
 	declared = declared.Over(defaultsOf(a.basin.config()))
 	is, err := a.service.ChangeStream(ctx, at, func(old s2.StreamConfig) (s2.StreamConfig, error) { return noShorter(declared, old), nil })
 	if err != nil {
@@ -159,7 +159,7 @@ func (a applier) changeStream(ctx context.Context, at front.Address, was, declar
 	return nil
 }
 
-func (a applier) warnIfPlain(ctx context.Context, at front.Address, log *slog.Logger) error {
+func (a applier) warnIfPlain(ctx context.Context, at api.Address, log *slog.Logger) error {
 	if a.basin.Config.StreamCipher == nil {
 		return nil
 	}

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"nova/prod/front"
-	"nova/prod/front/memory"
+	"nova/internal/testkit/memory"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -79,7 +79,7 @@ func TestAFullMetastoreDoesNotStopTheStart(t *testing.T) {
 		s.full.Store(false)
 		time.Sleep(retryEvery)
 		synctest.Wait()
-		_, err := s.StreamConfig(t.Context(), front.Address{Basin: "some-basin", Stream: "s"})
+		_, err := s.StreamConfig(t.Context(), api.Address{Basin: "some-basin", Stream: "s"})
 		if err != nil || strings.Count(log.String(), "once there is room") != 1 {
 			t.Errorf("%v\n%s", err, log)
 		}

@@ -15,7 +15,7 @@ import (
 	"nova/internal/human"
 	"nova/internal/linefile"
 	"nova/internal/wholefile"
-	"nova/prod/front"
+	"nova/prod/api"
 	"nova/prod/s2"
 )
 
@@ -139,8 +139,8 @@ func parse(text []byte) (f File, err error) {
 }
 
 func (f File) check() error {
-	seen := map[front.Address]bool{}
-	check := func(at front.Address, badName error, c *streamConfig) error {
+	seen := map[api.Address]bool{}
+	check := func(at api.Address, badName error, c *streamConfig) error {
 		if seen[at] {
 			return errors.New("its name is there twice")
 		}
@@ -151,11 +151,11 @@ func (f File) check() error {
 		return errors.Join(badName, c.forAPI().Check())
 	}
 	for i, b := range f.Basins {
-		if err := check(front.Address{Basin: b.Name}, errors.Join(s2.CheckBasinName(b.Name), s2.BasinConfig{StreamCipher: b.Config.StreamCipher}.Check()), b.Config.DefaultStreamConfig); err != nil {
+		if err := check(api.Address{Basin: b.Name}, errors.Join(s2.CheckBasinName(b.Name), s2.BasinConfig{StreamCipher: b.Config.StreamCipher}.Check()), b.Config.DefaultStreamConfig); err != nil {
 			return fmt.Errorf("at /basins/%d: %w", i, err)
 		}
 		for k, s := range b.Streams {
-			if err := check(front.Address{Basin: b.Name, Stream: s.Name}, s2.CheckStreamName(s.Name), &s.Config); err != nil {
+			if err := check(api.Address{Basin: b.Name, Stream: s.Name}, s2.CheckStreamName(s.Name), &s.Config); err != nil {
 				return fmt.Errorf("at /basins/%d/streams/%d: %w", i, k, err)
 			}
 		}

@@ -17,10 +17,10 @@ import (
 	"nova/core"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
+	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/front"
 	"nova/prod/s2"
-	"nova/prod/s3store"
+	"nova/prod/store"
 	"nova/prod/streams"
 )
 
@@ -45,7 +45,7 @@ func newCluster(t failer, call memstores.Caller) *daemon.Cluster {
 	config := daemon.Config{
 		Meta: memstores.NewTable(&dials, call), Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
 		Buckets: [core.Classes][]string{{"std"}, {"std"}},
-		S3:      s3store.Config{Backend: &memstores.Directory{Name: "std", Call: call, Objects: map[string]string{}}},
+		S3:      store.Config{Backend: &memstores.Directory{Name: "std", Call: call, Objects: map[string]string{}}},
 	}
 	_, err := daemon.Init(t.Context(), config, daemon.InitOptions{Name: "test"})
 	must(t, err)
@@ -74,13 +74,13 @@ func TestARestartDropsNoRecord(t *testing.T) {
 		star, err := cluster.StartStar(daemon.StarConfig{ID: "star", URL: "http://star"})
 		must(t, err)
 		defer star.Kill()
-		ctx, at := t.Context(), front.Address{Basin: someBasin, Stream: "s"}
+		ctx, at := t.Context(), api.Address{Basin: someBasin, Stream: "s"}
 		before, stop := newService(t, cluster, star)
 		defer stop()
 		apply(t, before, "", `"retention_policy":"5s"`)
 		_, err = before.ChangeStream(ctx, at, policy{age: 365 * 24 * 3600}.set)
 		must(t, err)
-		stream, _, err := before.Resolve(ctx, front.Request{At: at, Purpose: front.ToAppend})
+		stream, _, err := before.Resolve(ctx, api.Request{At: at, Purpose: api.ToAppend})
 		must(t, err)
 		promise, err := stream.Appender(ctx).Add(ctx, &s2.AppendInput{Records: make([]s2.AppendRecord, 100)})
 		must(t, err)
@@ -91,7 +91,7 @@ func TestARestartDropsNoRecord(t *testing.T) {
 		after, stop := newService(t, cluster, star)
 		defer stop()
 		log := apply(t, after, "", `"retention_policy":"5s"`).String()
-		stream, _, err = after.Resolve(ctx, front.Request{At: at, Purpose: front.ToRead})
+		stream, _, err = after.Resolve(ctx, api.Request{At: at, Purpose: api.ToRead})
 		must(t, err)
 		records := 0
 		_, _, err = stream.Read(ctx, 0, func(s2.RawRecord) bool { records++; return true })
@@ -202,7 +202,7 @@ func (s *restartSeed) set(name string) {
 	if name == ofBasin {
 		_, _, err = s.client.EnsureBasin(s.Context(), someBasin, s2.EnsureBasin{Config: &s2.BasinConfig{DefaultStreamConfig: &config}})
 	} else {
-		_, _, err = s.client.EnsureStream(s.Context(), front.Address{Basin: someBasin, Stream: name}, config)
+		_, _, err = s.client.EnsureStream(s.Context(), api.Address{Basin: someBasin, Stream: name}, config)
 	}
 	must(s, err)
 	s.exists[name] = next
@@ -210,7 +210,7 @@ func (s *restartSeed) set(name string) {
 
 func (s *restartSeed) remove(name string) {
 	if _, exists := s.exists[name]; exists && name != ofBasin {
-		must(s, s.client.DeleteStream(s.Context(), front.Address{Basin: someBasin, Stream: name}, ""))
+		must(s, s.client.DeleteStream(s.Context(), api.Address{Basin: someBasin, Stream: name}, ""))
 		delete(s.exists, name)
 	}
 }
@@ -236,7 +236,7 @@ func (o overtaken) CreateStream(ctx context.Context, basin string, r s2.CreateSt
 	return o.Service.CreateStream(ctx, basin, r, token)
 }
 
-func (o overtaken) ChangeStream(ctx context.Context, at front.Address, change func(s2.StreamConfig) (s2.StreamConfig, error)) (s2.StreamConfig, error) {
+func (o overtaken) ChangeStream(ctx context.Context, at api.Address, change func(s2.StreamConfig) (s2.StreamConfig, error)) (s2.StreamConfig, error) {
 	o.before(at.Stream)
 	return o.Service.ChangeStream(ctx, at, change)
 }
@@ -291,7 +291,7 @@ func (s *restartSeed) stored(service *streams.Service, name string) policy {
 		must(s, err)
 		return policyOf(*cmp.Or(basin.DefaultStreamConfig, &s2.StreamConfig{}))
 	}
-	config, err := service.StreamConfig(s.Context(), front.Address{Basin: someBasin, Stream: name})
+	config, err := service.StreamConfig(s.Context(), api.Address{Basin: someBasin, Stream: name})
 	must(s, err)
 	return policyOf(config)
 }

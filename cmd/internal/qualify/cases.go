@@ -15,21 +15,21 @@ import (
 
 	"nova/core"
 	"nova/internal/shipped"
-	"nova/prod/exec"
-	"nova/prod/s3store"
-	"nova/scenarios"
+	"nova/prod/conformance"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // recorded is a store that remembers the keys that it was asked to create.
 type recorded struct {
-	*s3store.Store
+	*store.Store
 	folder string
 
 	mu   sync.Mutex
 	keys []string
 }
 
-func (s *recorded) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+func (s *recorded) Do(ctx context.Context, op core.Op, body *driver.Body) (core.Reply, error) {
 	if op.Kind == core.KCreate {
 		s.mu.Lock()
 		s.keys = append(s.keys, op.Key)
@@ -48,13 +48,13 @@ func now() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 
 // suite is the host of the conformance cases.
 type suite struct {
-	exec.Metastore // The store cases use none.
-	perform        func(core.Op) core.Reply
-	blob           []byte
-	running        string
-	failures       []error
-	unanswered     atomic.Bool // an operation of the running case
-	refuted        bool        // a case has failed although each of its operations was answered
+	driver.Metastore // The store cases use none.
+	perform          func(core.Op) core.Reply
+	blob             []byte
+	running          string
+	failures         []error
+	unanswered       atomic.Bool // an operation of the running case
+	refuted          bool        // a case has failed although each of its operations was answered
 }
 
 func (s *suite) Do(op core.Op) core.Reply   { return s.perform(op) }
@@ -68,12 +68,12 @@ func (s *suite) Errorf(format string, args ...any) {
 
 // runCases runs the store cases through the driver of production.
 func (c *check) runCases(ctx context.Context) error {
-	s := &suite{blob: make([]byte, scenarios.BlobSize)}
+	s := &suite{blob: make([]byte, conformance.BlobSize)}
 	_, _ = rand.Read(s.blob) // It never fails.
 	first, second := c.stores[0], c.stores[1]
-	driver, err := exec.New(exec.Options{
+	driver, err := driver.New(driver.Options{
 		Dials: shipped.Dials(), Meta: s, Blobs: s, Sinks: s, Log: slog.New(slog.DiscardHandler),
-		Stores: map[core.Store]exec.ObjectStore{first.Name(): first, second.Name(): second},
+		Stores: map[core.Store]driver.ObjectStore{first.Name(): first, second.Name(): second},
 	})
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (c *check) runCases(ctx context.Context) error {
 		}
 		return r
 	}
-	for i, one := range scenarios.StoreCases {
+	for i, one := range conformance.StoreCases {
 		if first.MarkersBlock() && strings.HasSuffix(one.Name, "the key is free") { // Nova reuses no key.
 			continue
 		}
@@ -103,14 +103,14 @@ func (c *check) runCases(ctx context.Context) error {
 
 // run repeats a case, with new keys, that has failed after an operation got no answer. One stall must not
 // condemn a store.
-func (s *suite) run(one scenarios.Case, folder string, stores [2]core.Store) {
+func (s *suite) run(one conformance.Case, folder string, stores [2]core.Store) {
 	const tries = 3
 	s.running = one.Name
 	earlier := len(s.failures)
 	for try := range tries {
 		s.failures = s.failures[:earlier]
 		s.unanswered.Store(false)
-		one.Run(s, scenarios.Setting{
+		one.Run(s, conformance.Setting{
 			Host: s, Stores: stores, Prefix: fmt.Sprintf("%s-%d/", folder, try), Now: now,
 			Blob: func(off, n int64) string { return string(s.blob[off : off+n]) },
 		})
@@ -137,7 +137,7 @@ func measure(ctx context.Context, s *recorded) (all []Latency, err error) {
 		objects[i] = core.Obj{Store: s.Name(), Key: fmt.Sprint("latency/", i)}
 	}
 	text := strings.Repeat("n", size)
-	body := &exec.Body{N: size, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(text)) }}
+	body := &driver.Body{N: size, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(text)) }}
 	for _, kind := range []struct {
 		name string
 		op   func(core.Obj) core.Op

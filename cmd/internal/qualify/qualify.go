@@ -15,7 +15,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/shipped"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Report is what a check has found. It holds no credentials.
@@ -53,10 +53,10 @@ const (
 type undecided struct{ error }
 
 func isUndecided(err error) bool {
-	if errors.Is(err, s3store.ErrAbility) {
+	if errors.Is(err, store.ErrAbility) {
 		return false
 	}
-	fault, ofStore := errors.AsType[*s3store.Fault](err)
+	fault, ofStore := errors.AsType[*store.Fault](err)
 	ranOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 	return ranOut || (ofStore && fault.Unavailable()) || errors.As(err, new(undecided))
 }
@@ -70,9 +70,9 @@ const (
 // check is one run. Its two stores are folders of the bucket, each with a cluster's object, so that
 // requests take the same way as a server's. Their names are no ids, so no server takes them for clusters.
 type check struct {
-	config   s3store.Config
-	bucket   s3store.Bucket
-	plain    *s3store.Store // has the whole bucket
+	config   store.Config
+	bucket   store.Bucket
+	plain    *store.Store // has the whole bucket
 	stores   []*recorded
 	clusters []format.Cluster // that the bucket holds
 
@@ -82,8 +82,8 @@ type check struct {
 
 // Check writes under two new folders of a bucket, and removes them again, also when ctx ends. Its
 // error is one of the configuration.
-func Check(ctx context.Context, config s3store.Config, bucket string) (Report, error) {
-	c := &check{config: config, bucket: s3store.Bucket{Name: bucket, Express: s3store.NamesDirectory(bucket)}}
+func Check(ctx context.Context, config store.Config, bucket string) (Report, error) {
+	c := &check{config: config, bucket: store.Bucket{Name: bucket, Express: store.NamesDirectory(bucket)}}
 	c.config.Log = slog.New(reporter{c})
 	c.config.AllowUnsafeLifecycle = false // A check that passes says that Nova is safe there.
 	var err error
@@ -103,10 +103,10 @@ func Check(ctx context.Context, config s3store.Config, bucket string) (Report, e
 	return c.report, nil
 }
 
-func (c *check) connect(name core.Store, owner format.Cluster) (*s3store.Store, error) {
+func (c *check) connect(name core.Store, owner format.Cluster) (*store.Store, error) {
 	config := c.config
 	config.Cluster = owner
-	endpoint, err := s3store.Connect(config)
+	endpoint, err := store.Connect(config)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (c *check) connect(name core.Store, owner format.Cluster) (*s3store.Store, 
 func (c *check) need(name string, err error) bool {
 	n := Need{Name: name, Result: OK}
 	switch {
-	case errors.Is(err, s3store.ErrUploads):
+	case errors.Is(err, store.ErrUploads):
 		n.Result, n.Cause = Unused, "multipart uploads are missing or unsafe here, so Nova sends each object in one request"
 	case isUndecided(err):
 		n.Result, n.Cause = Unknown, err.Error()
@@ -168,7 +168,7 @@ func (c *check) examine(ctx context.Context) {
 	defer cancel()
 	first := c.stores[0]
 	for _, n := range first.Examine(ctx, c.clusters) {
-		if n.Err != nil && !errors.Is(n.Err, s3store.ErrAbility) {
+		if n.Err != nil && !errors.Is(n.Err, store.ErrAbility) {
 			n.Err = undecided{n.Err}
 		}
 		c.need(n.Name, n.Err)
@@ -200,7 +200,7 @@ func (c *check) cleanUp(ctx context.Context) (failed error) {
 	defer cancel()
 	for _, s := range c.stores {
 		s.Endpoint().Close()
-		keys := append(s.written(), s3store.Reserved+"cluster", s3store.CopiesKey)
+		keys := append(s.written(), store.Reserved+"cluster", store.CopiesKey)
 		for i := range keys {
 			keys[i] = s.folder + keys[i]
 		}

@@ -17,9 +17,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"nova/cmd/internal/qualify"
+	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 func TestCheck(t *testing.T) {
@@ -30,7 +30,7 @@ func TestCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	gateway := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(to); r.Out.Host = r.In.Host }, ErrorLog: log.New(io.Discard, "", 0)}
-	direct := s3store.Config{URL: stack.S3.URL, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey}
+	direct := store.Config{URL: stack.S3.URL, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey}
 	answer := func(w http.ResponseWriter, status int, text string) {
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, text)

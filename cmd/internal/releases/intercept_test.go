@@ -5,25 +5,25 @@ import (
 	"log/slog"
 
 	"nova/core"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 // txnFunc takes the place of a session's Txn.
-type txnFunc func(context.Context, exec.Session, []core.Write) (core.Reply, error)
+type txnFunc func(context.Context, driver.Session, []core.Write) (core.Reply, error)
 
 // intercepted is a database whose sessions give each transaction to a function.
 type intercepted struct {
-	exec.Database
+	driver.Database
 	txn txnFunc
 }
 
-func (d *intercepted) Session(ttl core.Ms, log *slog.Logger) (exec.Session, error) {
+func (d *intercepted) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
 	s, err := d.Database.Session(ttl, log)
 	return interceptedSession{s, d.txn}, err
 }
 
 type interceptedSession struct {
-	exec.Session
+	driver.Session
 	txn txnFunc
 }
 

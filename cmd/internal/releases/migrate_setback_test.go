@@ -15,13 +15,13 @@ import (
 	"nova/core"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/etcdmeta"
+	"nova/prod/meta/etcd"
 )
 
 // withPrefix returns the fixture with the same buckets and another metastore.
 func (f *fixture) withPrefix(prefix string) *fixture {
 	other := *f
-	other.config.Meta = etcdmeta.Database{Client: f.stack.Client(), Prefix: prefix}
+	other.config.Meta = etcd.Database{Client: f.stack.Client(), Prefix: prefix}
 	return &other
 }
 

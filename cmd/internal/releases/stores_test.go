@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"nova/cmd/internal/upgrade"
 	"nova/cmd/nova/demo"
-	"nova/internal/datadir"
 	"nova/internal/format0"
-	"nova/internal/pebblemeta"
 	"nova/prod/daemon"
+	"nova/prod/datadir"
 	"nova/prod/embedded"
+	"nova/prod/meta/pebble"
 	"nova/prod/s2"
 )
 
@@ -46,8 +47,8 @@ func openFixture(t *testing.T, name string) *fixture {
 	return f
 }
 
-func openPebble(t *testing.T, dir string) *pebblemeta.Database {
-	db, err := pebblemeta.Open(pebblemeta.Config{
+func openPebble(t *testing.T, dir string) *pebble.Database {
+	db, err := pebble.Open(pebble.Config{
 		Dir: dir, MemoryBytes: 8 << 20, History: datadir.KeepHistory, Quota: 1 << 30, Now: daemon.WallClock(),
 		Exit: func(err error) { panic(err) },
 	})

@@ -12,13 +12,13 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/etcdmeta"
-	"nova/prod/overview"
+	"nova/prod/meta/etcd"
+	"nova/prod/status"
 )
 
 func (f *fixture) checkStatus(want string) {
 	f.t.Helper()
-	status := overview.StatusOf(f.t.Context(), overview.Config{Meta: etcdmeta.Database{Client: f.stack.Client(), Prefix: demo.Prefix}, Dials: f.config.Dials, NoS3: overview.ErrNotWanted})
+	status := status.StatusOf(f.t.Context(), status.Config{Meta: etcd.Database{Client: f.stack.Client(), Prefix: demo.Prefix}, Dials: f.config.Dials, NoS3: status.ErrNotWanted})
 	var out strings.Builder
 	must(f.t, status.Print(&out))
 	if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {

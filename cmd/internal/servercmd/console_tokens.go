@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"net/http"
 
-	"nova/prod/front"
-	"nova/prod/overview"
+	"nova/prod/api"
 	"nova/prod/s2"
+	"nova/prod/status"
 )
 
 // forAdministrators serves the parts of a console only to a token of the file that may read and manage every basin.
@@ -20,7 +20,7 @@ func forAdministrators(console http.Handler, tokensFile string) http.Handler {
 		return console
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == overview.ConsolePath {
+		if r.URL.Path == status.ConsolePath {
 			console.ServeHTTP(w, r)
 			return
 		}
@@ -28,13 +28,13 @@ func forAdministrators(console http.Handler, tokensFile string) http.Handler {
 			w.Header().Set("WWW-Authenticate", "Bearer") // By this the page tells a refusal from an outage.
 			http.Error(w, why, status)
 		}
-		tokens, err := front.ReadTokens(tokensFile, slog.New(slog.DiscardHandler))
+		tokens, err := api.ReadTokens(tokensFile, slog.New(slog.DiscardHandler))
 		if err != nil { // It may quote the file.
 			refuse(http.StatusServiceUnavailable, "This process cannot use its file of --tokens: check that the file is valid, and that the process's user may read it.")
 			return
 		}
 		const needs = "The console needs a token of the tokens file that may read and manage every basin."
-		switch err := cmp.Or(tokens.Check(r, front.MayRead, front.Address{}), tokens.Check(r, front.MayManage, front.Address{})); {
+		switch err := cmp.Or(tokens.Check(r, api.MayRead, api.Address{}), tokens.Check(r, api.MayManage, api.Address{})); {
 		case err == nil:
 			console.ServeHTTP(w, r)
 		case s2.HasCode(err, s2.CodePermissionDenied):

@@ -8,26 +8,26 @@ import (
 	"path/filepath"
 	"testing"
 
-	"nova/prod/front"
-	"nova/prod/overview"
+	"nova/prod/api"
+	"nova/prod/status"
 )
 
 // Where clients need tokens, only an administrator gets more of the console than its empty page.
 func TestWhichTokensOpenTheConsole(t *testing.T) {
-	all := []front.Operation{front.MayRead, front.MayAppend, front.MayManage}
+	all := []api.Operation{api.MayRead, api.MayAppend, api.MayManage}
 	var file []byte
 	wants := map[string]int{"": http.StatusUnauthorized, "nova_unknown": http.StatusUnauthorized}
 	for _, c := range []struct {
-		right front.Right
+		right api.Right
 		want  int
 	}{
-		{front.Right{Basin: "*", May: all}, http.StatusOK},
-		{front.Right{Basin: "*", May: all[:2]}, http.StatusForbidden},
-		{front.Right{Basin: "*", May: all[1:]}, http.StatusForbidden},
-		{front.Right{Basin: "*", Prefix: "acme/", May: all}, http.StatusForbidden},
-		{front.Right{Basin: "nova-default", May: all}, http.StatusForbidden},
+		{api.Right{Basin: "*", May: all}, http.StatusOK},
+		{api.Right{Basin: "*", May: all[:2]}, http.StatusForbidden},
+		{api.Right{Basin: "*", May: all[1:]}, http.StatusForbidden},
+		{api.Right{Basin: "*", Prefix: "acme/", May: all}, http.StatusForbidden},
+		{api.Right{Basin: "nova-default", May: all}, http.StatusForbidden},
 	} {
-		token, line, err := front.NewToken(c.right)
+		token, line, err := api.NewToken(c.right)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,7 +40,7 @@ func TestWhichTokensOpenTheConsole(t *testing.T) {
 	console := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "names") })
 	expect := func(file, part, token string, want int) {
 		t.Helper()
-		r, answer := httptest.NewRequest(http.MethodGet, overview.ConsolePath+part, nil), httptest.NewRecorder()
+		r, answer := httptest.NewRequest(http.MethodGet, status.ConsolePath+part, nil), httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer "+token)
 		forAdministrators(console, file).ServeHTTP(answer, r)
 		if served := answer.Body.String() == "names"; answer.Code != want || served != (want == http.StatusOK) {

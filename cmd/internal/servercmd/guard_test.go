@@ -10,18 +10,18 @@ import (
 	"strings"
 	"testing"
 
+	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/front"
 	"nova/prod/s2"
 )
 
 // deletable counts the deletions of streams that reach it.
 type deletable struct {
-	front.Service
+	api.Service
 	deletions int
 }
 
-func (s *deletable) DeleteStream(context.Context, front.Address, string) error {
+func (s *deletable) DeleteStream(context.Context, api.Address, string) error {
 	s.deletions++
 	return nil
 }
@@ -39,7 +39,7 @@ func TestNoPageOfAnotherSiteReachesAServer(t *testing.T) {
 	w := newWeb(slog.New(slog.DiscardHandler))
 	defer func() { _ = w.Run() }()
 	star := &deletable{}
-	address, err := w.serve("127.0.0.1:0", "clients", front.New(front.Config{Service: star, Ending: w.Begun(), Log: w.Log}))
+	address, err := w.serve("127.0.0.1:0", "clients", api.New(api.Config{Service: star, Ending: w.Begun(), Log: w.Log}))
 	if err != nil {
 		t.Fatal(err)
 	}

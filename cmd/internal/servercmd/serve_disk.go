@@ -4,10 +4,10 @@ import (
 	"log/slog"
 	"os"
 
-	"nova/internal/datadir"
-	"nova/internal/pebblemeta"
-	"nova/prod/dirstore"
-	"nova/prod/exec"
+	"nova/prod/datadir"
+	"nova/prod/driver"
+	"nova/prod/meta/pebble"
+	"nova/prod/store/dir"
 )
 
 // exitAtOnce ends the process. An orderly stop would wait for the metastore, and write to the directory.
@@ -29,7 +29,7 @@ func (d *directory) checkDisks() error {
 	s := d.server
 	place, _ := datadir.PlaceOfObjects(s.dir) // openObjects reports the error.
 	if s.cluster.ObjectsDir != "" && place == datadir.Nowhere {
-		if err := datadir.CheckDisk(s.dir, dirstore.LeastDiskBytes, "Give --data a disk of 2 GiB or more, or give --bucket"); err != nil {
+		if err := datadir.CheckDisk(s.dir, dir.LeastDiskBytes, "Give --data a disk of 2 GiB or more, or give --bucket"); err != nil {
 			return err
 		}
 	}
@@ -42,12 +42,12 @@ func (d *directory) checkDisks() error {
 			nearest = folder
 		}
 	}
-	return datadir.CheckDisk(nearest, pebblemeta.LeastDiskBytes, "Give the metastore a larger disk")
+	return datadir.CheckDisk(nearest, pebble.LeastDiskBytes, "Give the metastore a larger disk")
 }
 
 // followDisk has appends refused before the disk of the metastore's folder is full. If the records are on that
 // disk too, their reserve does so.
-func (d *directory) followDisk(folder string, measure func() exec.MetastoreDisk) error {
+func (d *directory) followDisk(folder string, measure func() driver.MetastoreDisk) error {
 	s := d.server
 	shared, err := datadir.ShareDisk(s.dir, folder)
 	if s.cluster.Objects == nil || !shared {

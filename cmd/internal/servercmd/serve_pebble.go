@@ -12,11 +12,12 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"nova/cmd/internal/defaults"
-	"nova/internal/datadir"
-	"nova/internal/pebblemeta"
-	"nova/internal/pebblemeta/etcdsocket"
 	"nova/prod/daemon"
+	"nova/prod/datadir"
+	"nova/prod/meta/pebble"
+	"nova/prod/meta/pebble/etcdsocket"
 )
 
 // pebbleShare is the part of --memory-mib for Pebble's cache and memtables: one in so many.
@@ -25,7 +26,7 @@ const pebbleShare = 10
 // startPebble opens the directory's metastore, or makes it, or converts it from etcd.
 func (d *directory) startPebble(ctx context.Context, socket url.URL, log *slog.Logger, undo *cleanup) error {
 	s, folder := d.server, datadir.PebbleDir(d.server.dir)
-	config := pebblemeta.Config{
+	config := pebble.Config{
 		FS: vfs.Default, Dir: folder, CheckFolder: d.held.Check, Create: d.engine == datadir.NoEngine,
 		MemoryBytes: s.memory.mib << 20 / pebbleShare, History: s.history, Quota: d.Quota(), Log: log,
 		Exit: func(cause error) { exitAtOnce(log, explainPebble(s.dir, cause)) },
@@ -42,7 +43,7 @@ func (d *directory) startPebble(ctx context.Context, socket url.URL, log *slog.L
 		return datadir.PebbleFailed(s.dir, err)
 	}
 	config.Now = daemon.WallClock()
-	db, err := pebblemeta.Open(config)
+	db, err := pebble.Open(config)
 	if err != nil {
 		return explainPebble(s.dir, err)
 	}
@@ -93,9 +94,9 @@ func explainPebble(dir string, cause error) error {
 	switch {
 	case errors.Is(cause, datadir.ErrLost):
 		return cause
-	case errors.Is(cause, pebblemeta.ErrDamaged):
+	case errors.Is(cause, pebble.ErrDamaged):
 		return datadir.PebbleDamaged(dir, cause)
-	case errors.Is(cause, pebblemeta.ErrLaterRelease):
+	case errors.Is(cause, pebble.ErrLaterRelease):
 		return fmt.Errorf("%s cannot be opened, because %w: run that release, or follow its manual to go back", datadir.PebbleDir(dir), cause)
 	}
 	return datadir.PebbleFailed(dir, cause)

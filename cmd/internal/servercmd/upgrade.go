@@ -10,7 +10,7 @@ import (
 	"nova/cmd/internal/connect"
 	"nova/internal/wait"
 	"nova/prod/daemon"
-	"nova/prod/wiring"
+	"nova/prod/server"
 )
 
 // lookForUpgrade is how often a waiting process reads the cluster's format.
@@ -32,10 +32,10 @@ func afterUpgrade(ctx context.Context, c *cmdio.Call, cl *connect.ClusterFlags, 
 		}
 		if time.Since(said) > time.Minute {
 			p.log, _ = logs.Logger(c) // WithCluster has checked the flags.
-			p.log.Warn(wiring.NeedsUpgrade+": waiting", "err", err.Error())
+			p.log.Warn(server.NeedsUpgrade+": waiting", "err", err.Error())
 			said = time.Now()
 		}
-		p.unready(wiring.NeedsUpgrade)
+		p.unready(server.NeedsUpgrade)
 		if err := wait.Sleep(ctx, lookForUpgrade); err != nil {
 			return err
 		}

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"nova/core/law"
-	"nova/internal/simrun"
 	"nova/sim"
 	"nova/sim/record"
+	"nova/sim/runner"
 )
 
 // buggySeeds returns runs of unequal length. Seeds 3 and 5 violate an invariant, and one seed ends only with the test.
@@ -61,7 +61,7 @@ func TestAnInterruptedRangeNamesItsSeedsAndKeepsItsFailures(t *testing.T) {
 		o := simRun{parallel: 2}
 		var out strings.Builder
 		err := o.seeds(ctx, &out, io.Discard, buggySeeds(t, 2), 0, 10)
-		named := simrun.Nova.Interrupted([]sim.Config{{Seed: 2}})
+		named := runner.Nova.Interrupted([]sim.Config{{Seed: 2}})
 		if !errors.Is(err, errInterrupted) || !strings.Contains(out.String(), named) || !strings.HasPrefix(out.String(), "FAIL: seed 3 violates") {
 			t.Errorf("it ends with %v, and prints:\n%s", err, &out)
 		}
@@ -73,7 +73,7 @@ func TestViolationsBehindAStuckSeedArePrintedEarlyAndDoNotDelayASignal(t *testin
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		o := simRun{parallel: 2, all: true, page: filepath.Join(dir, "page"), records: simrun.Records{Dir: dir}}
+		o := simRun{parallel: 2, all: true, page: filepath.Join(dir, "page"), records: runner.Records{Dir: dir}}
 		var out, errs strings.Builder
 		err := o.seeds(ctx, &out, &errs, buggySeeds(t, 2), 0, 10)
 		if early := errs.String(); strings.Count(early, "FAIL: ") != 1 || !strings.Contains(early, "nova sim replay 3\n") {

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"nova/cmd/internal/cli"
-	"nova/internal/simrun"
+	"nova/sim/runner"
 )
 
 // simFlags say which run belongs to a seed.
-type simFlags struct{ simrun.Options }
+type simFlags struct{ runner.Options }
 
 func (s *simFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&s.Plan, "plan", "", `which faults to inject, and how often, such as "late=5000,slow=2500" or "none"; commas or blanks separate the kinds (default: the seed chooses)`)

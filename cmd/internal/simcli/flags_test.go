@@ -9,11 +9,11 @@ import (
 	"nova/core/law"
 	"nova/core/transcript"
 	"nova/faults"
-	"nova/internal/simrun"
 	"nova/internal/testkit/tier"
 	"nova/sim"
 	"nova/sim/clients"
 	"nova/sim/record"
+	"nova/sim/runner"
 )
 
 // journalOf writes a journal of some segments without any turn.
@@ -132,7 +132,7 @@ func TestAgainIsTheSame(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := sim.Run(cfg)
-		again := "nova sim replay " + simrun.Arguments(cfg, r)
+		again := "nova sim replay " + runner.Arguments(cfg, r)
 		_, want, _ := nova(t, "", append([]string{"sim", "replay", "11"}, strings.Fields(flags)...)...)
 		_, got, _ := nova(t, "", words(again)[1:]...)
 		if want != got || len(want) < 1000 {
@@ -143,12 +143,12 @@ func TestAgainIsTheSame(t *testing.T) {
 	plan := faults.Plan{}
 	cfg := sim.Config{Seed: 4, Plan: &plan, Effects: 200, NoGuard: true, Instant: true}
 	r := &sim.Report{Plan: plan, Breach: &law.Breach{}}
-	if _, err := (&simRun{}).reportViolation(&out, simrun.Run{Config: cfg, Report: r}); err != nil || !strings.Contains(out.String(), " nova sim replay 4 --plan none --effects 200 --no-guard --instant\n") {
+	if _, err := (&simRun{}).reportViolation(&out, runner.Run{Config: cfg, Report: r}); err != nil || !strings.Contains(out.String(), " nova sim replay 4 --plan none --effects 200 --no-guard --instant\n") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 
 	for want, c := range map[string]sim.Config{"0 --restores": {Restores: true}, "0 --no-backups": {NoBackups: true}} {
-		if got := simrun.Arguments(c, nil); got != want {
+		if got := runner.Arguments(c, nil); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -171,7 +171,7 @@ func words(s string) (out []string) {
 // Spec I22.
 func TestOnwardAgain(t *testing.T) {
 	r := recordingFlags{from: 31, seed: 7, whole: true, clients: true}
-	s := simFlags{simrun.Options{Plan: "late=5 cut-after=7", Effects: 90}}
+	s := simFlags{runner.Options{Plan: "late=5 cut-after=7", Effects: 90}}
 	if got, want := r.showCommand([]string{"a journal"}, &s), "nova sim replay 'a journal' --from 31 --seed 7 --plan 'late=5 cut-after=7' --effects 90 --whole --clients --log"; got != want {
 		t.Errorf("%s", got)
 	}

@@ -13,14 +13,14 @@ import (
 	"nova/cmd/internal/cli"
 	"nova/cmd/internal/fuzz"
 	"nova/internal/remedy"
-	"nova/internal/simrun"
 	"nova/sim/clients"
+	"nova/sim/runner"
 )
 
 func newSimFuzz(standalone bool) *cobra.Command {
-	o := fuzz.Options{Program: string(simrun.Nova), Quote: remedy.ShellWord}
+	o := fuzz.Options{Program: string(runner.Nova), Quote: remedy.ShellWord}
 	if standalone {
-		o.Program = string(simrun.Novasim)
+		o.Program = string(runner.Novasim)
 	}
 	var first uint64
 	var isWorker bool

@@ -14,11 +14,11 @@ import (
 	"nova/cmd/internal/cli"
 	"nova/core/incident"
 	"nova/internal/human"
-	"nova/internal/simrun"
 	"nova/sim"
 	"nova/sim/html"
 	"nova/sim/record"
 	"nova/sim/replay"
+	"nova/sim/runner"
 	"nova/sim/shrink"
 	"nova/sim/story"
 )
@@ -234,7 +234,7 @@ keep it as a test in scenarios/regress.`,
 					return cli.Usage(c, err)
 				}
 				var rec *record.Record
-				if err := unlessInterrupted(ctx, "running seed "+simrun.Arguments(cfg, nil), func() error {
+				if err := unlessInterrupted(ctx, "running seed "+runner.Arguments(cfg, nil), func() error {
 					rec = record.Run(cfg).Record
 					return nil
 				}); err != nil {

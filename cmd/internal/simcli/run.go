@@ -14,14 +14,14 @@ import (
 	"nova/faults"
 	"nova/internal/failures"
 	"nova/internal/human"
-	"nova/internal/simrun"
 	"nova/sim"
 	"nova/sim/record"
+	"nova/sim/runner"
 )
 
 func newSimRun(standalone bool) *cobra.Command {
 	var flags simFlags
-	o := simRun{records: simrun.Records{Dir: "records"}, parallel: runtime.GOMAXPROCS(0)}
+	o := simRun{records: runner.Records{Dir: "records"}, parallel: runtime.GOMAXPROCS(0)}
 	if standalone {
 		o = simRun{terse: true, parallel: 1}
 	}
@@ -56,7 +56,7 @@ crash points that none has passed, and 3% of the seeds must crash at each row of
 			}
 			cfg, err := flags.Config(from)
 			if err == nil {
-				err = simrun.CheckTargets(&cfg)
+				err = runner.CheckTargets(&cfg)
 			}
 			if err != nil {
 				return cli.Usage(c, err)
@@ -95,14 +95,14 @@ type simRun struct {
 	counters             bool
 	parallel             int
 	page                 string
-	records              simrun.Records
+	records              runner.Records
 	terse                bool // print the lines that faults/mutants reads, and no coverage unless asked
 }
 
 // reportViolation prints the violation of a run, writes its record, and prints the commands that repeat and shrink
 // it. It returns the record's path, if any.
-func (o *simRun) reportViolation(out io.Writer, run simrun.Run) (path string, err error) {
-	text := simrun.Violation(run)
+func (o *simRun) reportViolation(out io.Writer, run runner.Run) (path string, err error) {
+	text := runner.Violation(run)
 	if o.terse {
 		text = brokenLines(&run.Config, run.Report)
 	}
@@ -137,11 +137,11 @@ const mostEarlyKinds = 5
 // which may never end, or kill the process.
 func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config, from, to uint64) error {
 	cfg.Seed, cfg.Cover = from, o.cover || o.counters || !o.terse
-	result := rangeResult{Range: simrun.Range{Config: cfg, From: from, To: to}}
+	result := rangeResult{Range: runner.Range{Config: cfg, From: from, To: to}}
 	var failed error
 	p := newSimProgress(errs, o.progress, to-from)
 	goes := func() bool { return failed == nil && (result.Broken == 0 || o.all) }
-	take := func(run simrun.Run) bool {
+	take := func(run runner.Run) bool {
 		var path string
 		if run.Report.Breach != nil {
 			path, failed = o.reportViolation(out, run)
@@ -158,19 +158,19 @@ func (o *simRun) seeds(ctx context.Context, out, errs io.Writer, cfg sim.Config,
 		return goes()
 	}
 	kinds := map[string]bool{} // of the violations so far
-	ended := func(run simrun.Run) {
+	ended := func(run runner.Run) {
 		if run.Report.Breach == nil || len(kinds) == mostEarlyKinds || ctx.Err() != nil {
 			return
 		}
 		kind, awaited := failures.Kind(run.Report.Breach.String()), from+uint64(result.Runs)
 		if !kinds[kind] && run.Config.Seed != awaited {
 			p.end()
-			_, _ = fmt.Fprintf(errs, "While seed %d is still running:\n%s%s", awaited, simrun.Violation(run), o.program().Commands(run, ""))
+			_, _ = fmt.Fprintf(errs, "While seed %d is still running:\n%s%s", awaited, runner.Violation(run), o.program().Commands(run, ""))
 		}
 		kinds[kind] = true
 	}
 	sim.CollectSeldom()
-	runner := simrun.Runner{Parallel: o.parallel}
+	runner := runner.Runner{Parallel: o.parallel}
 	runner.Each(ctx, cfg, to-from, ended, take)
 	if o.cover && goes() {
 		result.reached.Steer(cfg, func(c sim.Config) {

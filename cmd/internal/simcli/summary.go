@@ -5,25 +5,25 @@ import (
 	"strings"
 
 	"nova/internal/human"
-	"nova/internal/simrun"
 	"nova/sim/coverage"
+	"nova/sim/runner"
 )
 
 // rangeResult is what came of a range of seeds.
 type rangeResult struct {
-	simrun.Range
+	runner.Range
 	reached coverage.Reached
-	shown   simrun.Run // the first run that violated an invariant, or else the last run
+	shown   runner.Run // the first run that violated an invariant, or else the last run
 	record  string     // the path of its record; "": none
 	gaps    []string   // what the runs must reach, and have not
 }
 
 // program is how the user starts the simulator.
-func (o *simRun) program() simrun.Program {
+func (o *simRun) program() runner.Program {
 	if o.terse {
-		return simrun.Novasim
+		return runner.Novasim
 	}
-	return simrun.Nova
+	return runner.Nova
 }
 
 // summary ends the output for a range.
@@ -32,7 +32,7 @@ func (o *simRun) summary(r *rangeResult) (text string) {
 	switch {
 	case r.Broken > 0:
 		if o.terse { // So far it has described the violation only for programs.
-			text = simrun.Violation(r.shown) + o.program().Commands(r.shown, r.record)
+			text = runner.Violation(r.shown) + o.program().Commands(r.shown, r.record)
 		}
 		if o.all {
 			text += fmt.Sprintf("%d of %s violated an invariant.\n", r.Broken, human.Count(runs, "run"))

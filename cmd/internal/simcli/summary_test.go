@@ -8,9 +8,9 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/faults"
-	"nova/internal/simrun"
 	"nova/internal/testkit/tier"
 	"nova/sim"
+	"nova/sim/runner"
 )
 
 func TestAPassSaysWhatWasTested(t *testing.T) {
@@ -36,7 +36,7 @@ func TestAPassSaysWhatWasTested(t *testing.T) {
 }
 
 func TestAPassExplainsItsExtraRuns(t *testing.T) {
-	result := rangeResult{Range: simrun.Range{To: 1000}}
+	result := rangeResult{Range: runner.Range{To: 1000}}
 	result.reached.Sum.Runs = 1415
 	got := (&simRun{cover: true}).summary(&result)
 	if !strings.Contains(got, "1000 simulated clusters (seeds 0 to 999).\nThey also held in 415 extra runs") {
@@ -58,8 +58,8 @@ func TestAFailureIsTheViolationAndTwoCommands(t *testing.T) {
 		{sim.Config{Seed: 7}, "my records/7.record", "'my records/7.record' --story", "'my records/7.record'"},
 	} {
 		var o simRun
-		run := simrun.Run{Config: c.config, Report: report}
-		got := simrun.Violation(run) + o.program().Commands(run, c.record) + o.summary(&rangeResult{Range: simrun.Range{Broken: 1}})
+		run := runner.Run{Config: c.config, Report: report}
+		got := runner.Violation(run) + o.program().Commands(run, c.record) + o.summary(&rangeResult{Range: runner.Range{Broken: 1}})
 		if want := head + "Repeat it:              nova sim replay " + c.replay + "\nShrink it to its cause: nova sim shrink " + c.shrink + "\n"; got != want {
 			t.Errorf("it says:\n%swant:\n%s", got, want)
 		}
@@ -67,7 +67,7 @@ func TestAFailureIsTheViolationAndTwoCommands(t *testing.T) {
 }
 
 func TestTooFewSeedsFailToCover(t *testing.T) {
-	got := (&simRun{cover: true}).summary(&rangeResult{Range: simrun.Range{To: 10}, gaps: []string{"duty reap"}})
+	got := (&simRun{cover: true}).summary(&rangeResult{Range: runner.Range{To: 10}, gaps: []string{"duty reap"}})
 	if !strings.HasPrefix(got, "FAIL: ") || !strings.Contains(got, "duty reap") || !strings.HasSuffix(got, ": nova sim run --seeds 0..1000 --cover\n") {
 		t.Error(got)
 	}

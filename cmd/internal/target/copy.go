@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"nova/internal/provider"
+	"nova/prod/store/provider"
 )
 
 // Copy is the bucket of a copy. Its URL may say how it is reached, as in s3://NAME/PREFIX?region=eu-west-1.

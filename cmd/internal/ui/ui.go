@@ -46,7 +46,7 @@ import (
 	"net/http"
 	"strings"
 
-	"nova/drawing"
+	"nova/internal/drawing"
 )
 
 // Path is where the page is served. The script finds the API at ../v1/.

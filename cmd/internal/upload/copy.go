@@ -10,28 +10,28 @@ import (
 	"syscall"
 
 	"nova/core/format"
-	"nova/internal/datadir"
-	"nova/prod/dirstore"
+	"nova/prod/datadir"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
+	"nova/prod/store/dir"
 )
 
 // ToDirectory brings the copy in a directory up to date, which is a future --data.
-func ToDirectory(ctx context.Context, from mirror.Source, dir string, o mirror.Options) (mirror.Result, error) {
-	dir, err := filepath.Abs(dir)
+func ToDirectory(ctx context.Context, from mirror.Source, folder string, o mirror.Options) (mirror.Result, error) {
+	folder, err := filepath.Abs(folder)
 	if err != nil {
 		return mirror.Result{}, err
 	}
-	existing := dir
-	if _, err := os.Stat(dir); err != nil {
-		existing = filepath.Dir(dir)
+	existing := folder
+	if _, err := os.Stat(folder); err != nil {
+		existing = filepath.Dir(folder)
 	}
 	var served string
 	if from.Config.Backend != nil {
 		_, objects := from.Config.Backend.Location()
 		served, o.SameDisk = filepath.Dir(objects), device(existing) == device(objects)
 	}
-	volatile, unfit := dirstore.Volatility(existing)
+	volatile, unfit := dir.Volatility(existing)
 	o.Volatile = volatile != ""
 	var lock *datadir.Held
 	defer func() {
@@ -39,24 +39,24 @@ func ToDirectory(ctx context.Context, from mirror.Source, dir string, o mirror.O
 			_ = lock.Close() // The process's end frees it as well.
 		}
 	}()
-	place, unreadable := datadir.PlaceOfObjects(dir)
-	to := mirror.Target{Place: "directory " + datadir.ObjectsDir(dir), Empty: unreadable == nil && place == datadir.Nowhere}
-	to.Open = func(context.Context) (c s3store.Config, err error) {
-		if err := checkDir(dir, served); err != nil {
+	place, unreadable := datadir.PlaceOfObjects(folder)
+	to := mirror.Target{Place: "directory " + datadir.ObjectsDir(folder), Empty: unreadable == nil && place == datadir.Nowhere}
+	to.Open = func(context.Context) (c store.Config, err error) {
+		if err := checkDir(folder, served); err != nil {
 			return c, err
 		}
-		if other := otherFile(dir); to.Empty && other != "" {
+		if other := otherFile(folder); to.Empty && other != "" {
 			o.Log.Warn("--to has other files, which stay as they are: a copy is best kept in a directory of its own", "such_as", other)
 		}
-		if lock, err = lockDir(dir); err != nil {
+		if lock, err = lockDir(folder); err != nil {
 			return c, err
 		}
 		if o.Volatile {
-			o.Log.Warn("--to "+volatile+": for a copy that you need, give a directory on a disk", "to", dir)
+			o.Log.Warn("--to "+volatile+": for a copy that you need, give a directory on a disk", "to", folder)
 		} else if unfit != nil {
 			o.Log.Warn("no server starts on this file system: to restore the copy, first put its files on a local disk", "err", unfit)
 		}
-		c.Backend, err = dirstore.OpenCopy(datadir.ObjectsDir(dir))
+		c.Backend, err = dir.OpenCopy(datadir.ObjectsDir(folder))
 		return c, err
 	}
 	return mirror.Run(ctx, from, to, o)
@@ -132,8 +132,8 @@ func device(path string) string {
 
 // Finish makes a bucket fit for the move of a stopped server. It copies the rest if the bucket holds
 // a copy, and otherwise requires an exact upload. The bucket then gets a receipt with the id of the move.
-func Finish(ctx context.Context, from *dirstore.Store, to s3store.Config, move string) error {
-	source := mirror.Source{Config: s3store.Config{Backend: from}, Store: dirstore.Name}
+func Finish(ctx context.Context, from *dir.Store, to store.Config, move string) error {
+	source := mirror.Source{Config: store.Config{Backend: from}, Store: dir.Name}
 	source.IsStopped = func(context.Context, format.Membership) bool { return true }
 	var err error
 	if to.Cluster, err = source.Find(ctx); err != nil {
@@ -157,7 +157,7 @@ func Finish(ctx context.Context, from *dirstore.Store, to s3store.Config, move s
 		return err
 	}
 	_, objects := from.Location()
-	target := mirror.Target{Place: bucket.Place(), Open: func(context.Context) (s3store.Config, error) { return to, nil }}
+	target := mirror.Target{Place: bucket.Place(), Open: func(context.Context) (store.Config, error) { return to, nil }}
 	if _, err := mirror.Run(ctx, source, target, mirror.Options{Flags: "--data " + shellWord(filepath.Dir(objects)), Log: to.Log}); err != nil {
 		if errors.Is(err, mirror.ErrLoss) && Check(ctx, from, withoutCluster(to), move) == nil { // The operator has accepted a loss, and copied again.
 			return nil
@@ -167,7 +167,7 @@ func Finish(ctx context.Context, from *dirstore.Store, to s3store.Config, move s
 	return mirror.MarkTaken(ctx, bucket, move)
 }
 
-func withoutCluster(c s3store.Config) s3store.Config {
+func withoutCluster(c store.Config) store.Config {
 	c.Cluster = format.Cluster{}
 	return c
 }

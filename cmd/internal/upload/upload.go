@@ -16,16 +16,16 @@ import (
 	copies "nova/core/mirror"
 	"nova/internal/human"
 	"nova/internal/remedy"
-	"nova/prod/dirstore"
 	"nova/prod/mirror"
-	"nova/prod/s3store"
+	"nova/prod/store"
+	"nova/prod/store/dir"
 )
 
 // Check requires that the bucket has the same keys and sizes as the directory, and can do what Nova
 // needs. A key is never used twice, so equal keys are the same object. Nothing is written to a bucket
 // that differs. One that passes gets a receipt with the id of the move.
-func Check(ctx context.Context, from *dirstore.Store, to s3store.Config, move string) error {
-	source, err := connect(s3store.Config{Backend: from})
+func Check(ctx context.Context, from *dir.Store, to store.Config, move string) error {
+	source, err := connect(store.Config{Backend: from})
 	if err != nil {
 		return err
 	}
@@ -34,9 +34,9 @@ func Check(ctx context.Context, from *dirstore.Store, to s3store.Config, move st
 	if err != nil {
 		return err
 	}
-	_, dir := from.Location()
+	_, folder := from.Location()
 	if len(clusters) == 0 {
-		return fmt.Errorf("%s has no objects to compare the upload with: copy them back from the bucket, and keep them until the server has moved", dir)
+		return fmt.Errorf("%s has no objects to compare the upload with: copy them back from the bucket, and keep them until the server has moved", folder)
 	}
 	bucket, err := connect(to)
 	if err != nil {
@@ -49,7 +49,7 @@ func Check(ctx context.Context, from *dirstore.Store, to s3store.Config, move st
 			return err
 		}
 	}
-	if err := d.explain(path.Join(dir, dirstore.Name), bucket.Place(), to.URL); err != nil {
+	if err := d.explain(path.Join(folder, dir.Name), bucket.Place(), to.URL); err != nil {
 		return err
 	}
 	to.Cluster = clusters[0]
@@ -65,12 +65,12 @@ func Check(ctx context.Context, from *dirstore.Store, to s3store.Config, move st
 }
 
 func receipt(move string) core.Obj {
-	return core.Obj{Store: dirstore.Name, Key: s3store.MovesPrefix + move}
+	return core.Obj{Store: dir.Name, Key: store.MovesPrefix + move}
 }
 
 // CheckReceipt keeps the files of a directory unless its server runs on the bucket to which it has moved, or has
 // moved on from there. A restored copy may lack their records.
-func CheckReceipt(ctx context.Context, to s3store.Config, c format.Cluster, move string) error {
+func CheckReceipt(ctx context.Context, to store.Config, c format.Cluster, move string) error {
 	to.Cluster = c
 	bucket, err := connect(to)
 	if err != nil {
@@ -82,7 +82,7 @@ func CheckReceipt(ctx context.Context, to s3store.Config, c format.Cluster, move
 	reply, err := bucket.Do(ctx, core.Stat(receipt(move)), nil)
 	if reply.Outcome == core.Absent {
 		for _, sign := range []string{copies.StatesPrefix, copies.MovesPrefix + copies.Moved} {
-			if page, err := bucket.Do(ctx, core.List(dirstore.Name, sign, "", 1), nil); err != nil || len(page.Items) > 0 {
+			if page, err := bucket.Do(ctx, core.List(dir.Name, sign, "", 1), nil); err != nil || len(page.Items) > 0 {
 				return err
 			}
 		}
@@ -91,7 +91,7 @@ func CheckReceipt(ctx context.Context, to s3store.Config, c format.Cluster, move
 	return err
 }
 
-func connect(c s3store.Config) (*s3store.Store, error) { return mirror.Connect(c, dirstore.Name) }
+func connect(c store.Config) (*store.Store, error) { return mirror.Connect(c, dir.Name) }
 
 // difference counts the keys that differ.
 type difference struct {
@@ -102,7 +102,7 @@ type difference struct {
 func (d *difference) addSurplus(object core.Item) {
 	_, inCluster, _ := strings.Cut(object.Key, "/")
 	_, noGeneration := keys.ParseGenerationObject(inCluster)
-	d.served = d.served || noGeneration == nil || strings.HasPrefix(inCluster, s3store.MovesPrefix)
+	d.served = d.served || noGeneration == nil || strings.HasPrefix(inCluster, store.MovesPrefix)
 	d.surplus.add(object.Key)
 }
 
@@ -115,7 +115,7 @@ type tally struct {
 // markers of folders.
 func (t *tally) add(key string) {
 	_, inCluster, _ := strings.Cut(key, "/")
-	if !strings.HasPrefix(inCluster, s3store.ProbePrefix) && !strings.HasPrefix(inCluster, s3store.MovesPrefix) && !strings.HasPrefix(inCluster, copies.Prefix) &&
+	if !strings.HasPrefix(inCluster, store.ProbePrefix) && !strings.HasPrefix(inCluster, store.MovesPrefix) && !strings.HasPrefix(inCluster, copies.Prefix) &&
 		!strings.Contains(key, "/.") && !strings.HasSuffix(key, "/") {
 		t.n, t.example = t.n+1, key
 	}
@@ -125,7 +125,7 @@ func (t tally) String() string {
 	return human.Count(t.n, "object") + ", such as " + human.Quote(t.example)
 }
 
-func (d *difference) add(ctx context.Context, from *dirstore.Store, uploaded *listing) error {
+func (d *difference) add(ctx context.Context, from *dir.Store, uploaded *listing) error {
 	err := from.Walk(ctx, uploaded.prefix, "", func(file core.Item) error {
 		found := false
 		err := uploaded.upTo(ctx, file.Key, func(object core.Item) {
@@ -171,7 +171,7 @@ var shellWord = remedy.ShellWord
 
 // listing reads a bucket's keys in order.
 type listing struct {
-	store         *s3store.Store
+	store         *store.Store
 	prefix, after string
 	page          []core.Item
 	more          bool

@@ -17,39 +17,39 @@ import (
 	"nova/core"
 	"nova/internal/remedy"
 	"nova/internal/wait"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Bucket is a bucket of the user's. It may be in use, so each run works in a new folder below S3.Prefix.
 type Bucket struct {
 	Name string
-	S3   s3store.Config
+	S3   store.Config
 }
 
 // folder is the folder of one run.
 type folder struct {
 	name   string
-	config s3store.Config // its Prefix ends with the name
-	store  *s3store.Store // reaches only the keys in the folder
+	config store.Config // its Prefix ends with the name
+	store  *store.Store // reaches only the keys in the folder
 }
 
 // newFolder chooses a folder. It sends nothing.
 func newFolder(b *Bucket) (*folder, error) {
-	if s3store.NamesDirectory(b.Name) {
+	if store.NamesDirectory(b.Name) {
 		return nil, fmt.Errorf("%s is a directory bucket, which can serve only the express class: give a general purpose bucket", b.Name)
 	}
 	root, err := b.S3.Root()
 	if err != nil {
 		return nil, err
 	}
-	f := &folder{name: s3store.DemoFolder + strings.ToLower(rand.Text()[:16]), config: b.S3}
+	f := &folder{name: store.DemoFolder + strings.ToLower(rand.Text()[:16]), config: b.S3}
 	f.config.Prefix = root + f.name
 	f.config.AllowUnsafeLifecycle = true // The folder is gone before a lifecycle rule can act.
-	endpoint, err := s3store.Connect(f.config)
+	endpoint, err := store.Connect(f.config)
 	if err != nil {
 		return nil, err
 	}
-	f.store, err = endpoint.Store(core.Store(b.Name), s3store.Bucket{Name: b.Name})
+	f.store, err = endpoint.Store(core.Store(b.Name), store.Bucket{Name: b.Name})
 	return f, err
 }
 
@@ -133,7 +133,7 @@ func (f *folder) eraseVersions(ctx context.Context) (remains string, _ error) {
 		return "", nil
 	}
 	const advice = "A lifecycle rule can expire them, and " + manualPage + " has a command that removes them"
-	if fault, ok := errors.AsType[*s3store.Fault](err); ok && fault.Status == http.StatusForbidden {
+	if fault, ok := errors.AsType[*store.Fault](err); ok && fault.Status == http.StatusForbidden {
 		return fmt.Sprintf("Old versions and delete markers may be left in %s (%v). %s.", f.url(), err, advice), nil
 	}
 	return "", fmt.Errorf("old versions and delete markers may be left in %s (%w). %s", f.url(), err, advice)

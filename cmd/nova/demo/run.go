@@ -18,9 +18,9 @@ import (
 	"nova/core/keys"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
-	"nova/prod/etcdmeta"
 	"nova/prod/journal"
-	"nova/prod/s3store"
+	"nova/prod/meta/etcd"
+	"nova/prod/store"
 )
 
 // Config says what to demonstrate.
@@ -66,8 +66,8 @@ func Open(ctx context.Context, c daemon.Config) (*daemon.Cluster, error) {
 // LocalConfig says where the cluster of an embedded stack is.
 func LocalConfig(stack *embedded.Stack, dials core.Dials, log *slog.Logger) daemon.Config {
 	return daemon.Config{
-		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: Prefix},
-		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey, AllowVersioning: stack.S3.Versioned},
+		Meta:    etcd.Database{Client: stack.Client(), Prefix: Prefix},
+		S3:      store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey, AllowVersioning: stack.S3.Versioned},
 		Buckets: Buckets, Dials: dials, Log: log,
 	}
 }

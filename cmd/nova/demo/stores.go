@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/datadir"
 	"nova/internal/wait"
 	"nova/prod/daemon"
+	"nova/prod/datadir"
 	"nova/prod/embedded"
-	"nova/prod/etcdmeta"
+	"nova/prod/meta/etcd"
 )
 
 // stores are the metastore and the object store of a run.
@@ -98,23 +98,23 @@ func (d *demo) startOnBucket(ctx context.Context) (_ *stores, err error) {
 		return nil, fmt.Errorf("make a directory for the demo's data: %w", err)
 	}
 	d.progress.enter("Starting etcd in this process, with its files in %s.", dir)
-	etcd, err := datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: dir, Listen: url.URL{Scheme: "http", Host: "127.0.0.1:0"}, NoFsync: true})
+	db, err := datadir.StartEtcd(ctx, datadir.EtcdConfig{Dir: dir, Listen: url.URL{Scheme: "http", Host: "127.0.0.1:0"}, NoFsync: true})
 	if err != nil {
 		return nil, err
 	}
-	client, only := etcd.NewClient(), []string{d.cfg.Bucket.Name}
+	client, only := db.NewClient(), []string{d.cfg.Bucket.Name}
 	d.progress.enter("Creating a cluster in the new folder %s, which the demo removes at its end, also after Ctrl-C or a failure.", f.url())
 	d.progress.say("If you kill the demo, the folder stays. %s", f.howToRemove())
 	return &stores{
 		cluster: daemon.Config{
-			Meta: etcdmeta.Database{Client: client, Prefix: Prefix}, S3: f.config,
+			Meta: etcd.Database{Client: client, Prefix: Prefix}, S3: f.config,
 			Buckets: [core.Classes][]string{only, only}, Dials: d.cfg.Dials, Log: d.cfg.Log,
 		},
-		dir: dir, lost: etcd.Lost(),
+		dir: dir, lost: db.Lost(),
 		within: 10 * takes, // Stars repeat a write for ever, and requests cost money.
 		close: func() error {
 			_ = client.Close() // It reports its own cancellation.
-			etcd.Close()
+			db.Close()
 			return d.removeFolder(ctx, f)
 		},
 	}, nil

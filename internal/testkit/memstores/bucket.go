@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/provider"
-	"nova/prod/exec"
+	"nova/prod/driver"
+	"nova/prod/store/provider"
 )
 
 // Bucket makes a directory in memory count as a bucket, without the cost of HTTP. It sends nothing.
@@ -48,7 +48,7 @@ func answerOf(reply core.Reply, err error) error {
 // Put implements provider.Bucket.
 func (b Bucket) Put(ctx context.Context, _ provider.Sender, w provider.Write) error {
 	text, err := io.ReadAll(w.Body)
-	body := &exec.Body{N: int64(len(text)), Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader(text)) }}
+	body := &driver.Body{N: int64(len(text)), Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader(text)) }}
 	switch {
 	case err != nil || ctx.Err() != nil:
 		return errors.Join(err, ctx.Err())

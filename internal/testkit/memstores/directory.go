@@ -12,8 +12,8 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // Caller takes a named request to a Directory or a Table, and may delay or fail it. It runs one effect at a
@@ -40,7 +40,7 @@ type Directory struct {
 	written  sync.Map                      // the time of each key's last write
 }
 
-var _ s3store.Backend = (*Directory)(nil)
+var _ store.Backend = (*Directory)(nil)
 
 func (d *Directory) Location() (bucket, address string) { return d.Name, "/" + d.Name }
 func (d *Directory) CheckWritable() error               { return nil }
@@ -57,15 +57,15 @@ func (d *Directory) Written(key string) (core.Ms, error) {
 }
 
 // Disk has no sizes.
-func (d *Directory) Disk() (disk s3store.Disk) {
+func (d *Directory) Disk() (disk store.Disk) {
 	if unproven := d.Unproven.Load(); unproven != nil {
 		disk.Unproven = *unproven
 	}
 	return disk
 }
 
-// Do implements exec.ObjectStore.
-func (d *Directory) Do(ctx context.Context, op core.Op, body *exec.Body) (core.Reply, error) {
+// Do implements driver.ObjectStore.
+func (d *Directory) Do(ctx context.Context, op core.Op, body *driver.Body) (core.Reply, error) {
 	switch op.Kind {
 	case core.KCreate:
 		return d.write(ctx, op, body, false)
@@ -108,7 +108,7 @@ func (d *Directory) read(op *core.Op) core.Reply {
 	return r
 }
 
-func (d *Directory) write(ctx context.Context, op core.Op, body *exec.Body, replaces bool) (core.Reply, error) {
+func (d *Directory) write(ctx context.Context, op core.Op, body *driver.Body, replaces bool) (core.Reply, error) {
 	source := body.Open()
 	defer func() { _ = source.Close() }() // It was only read.
 	text, err := io.ReadAll(source)
@@ -134,7 +134,7 @@ func (d *Directory) write(ctx context.Context, op core.Op, body *exec.Body, repl
 	})
 }
 
-// send returns an error with every outcome but OK, as prod/dirstore does.
+// send returns an error with every outcome but OK, as prod/store/dir does.
 func (d *Directory) send(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
 	switch reply, err := d.Call.send(ctx, d.Name+" "+name, effect); {
 	case err != nil || reply.Outcome == core.OK:
@@ -146,13 +146,13 @@ func (d *Directory) send(ctx context.Context, name string, effect func() core.Re
 	}
 }
 
-// Replace implements s3store.Backend.
-func (d *Directory) Replace(key string, body *exec.Body) error {
+// Replace implements store.Backend.
+func (d *Directory) Replace(key string, body *driver.Body) error {
 	_, err := d.write(context.Background(), core.Op{Key: key}, body, true)
 	return err
 }
 
-// Open implements exec.ObjectStore.
+// Open implements driver.ObjectStore.
 func (d *Directory) Open(ctx context.Context, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
 	op := core.ReadRange(core.Obj{Key: key}, off, n)
 	reply, err := d.send(ctx, "open "+key, func() core.Reply { return d.read(&op) })
@@ -162,7 +162,7 @@ func (d *Directory) Open(ctx context.Context, key string, off, n int64) (io.Read
 	return io.NopCloser(strings.NewReader(reply.Val)), core.Reply{Size: reply.Size}, nil
 }
 
-// Delete implements exec.ObjectStore. Each key is a request of its own.
+// Delete implements driver.ObjectStore. Each key is a request of its own.
 func (d *Directory) Delete(ctx context.Context, keys []string) (replies []core.Reply, err error) {
 	replies = slices.Repeat([]core.Reply{{Outcome: core.Unknown}}, len(keys))
 	for i := 0; i < len(keys) && err == nil; i++ {
@@ -175,7 +175,7 @@ func (d *Directory) Delete(ctx context.Context, keys []string) (replies []core.R
 	return replies, err
 }
 
-// Folders implements s3store.Backend.
+// Folders implements store.Backend.
 func (d *Directory) Folders(folder string) ([]string, error) {
 	return d.folders(context.Background(), folder)
 }

@@ -11,7 +11,7 @@ import (
 // namedHistory is the default of --etcd-history.
 const namedHistory = 5 * time.Minute
 
-// NamedRevisions makes a metastore refuse the old revisions that internal/pebblemeta would not keep: it keeps
+// NamedRevisions makes a metastore refuse the old revisions that prod/meta/pebble would not keep: it keeps
 // those that Rows has named, and those of backups. The lock of the Model guards it.
 type NamedRevisions struct {
 	// OldPages and OldBackupPages count the pages that were read at a revision before the newest.

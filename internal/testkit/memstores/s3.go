@@ -16,7 +16,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/s3store"
+	"nova/prod/store"
 	"nova/sim/world"
 )
 
@@ -160,7 +160,7 @@ func (b *S3Server) apply(q *Request, op core.Op) core.Reply {
 // rather than of what stands beside them.
 func OwnKey(key string) (string, bool) {
 	id, rest, _ := strings.Cut(key, "/")
-	return rest, len(id) == 32 && !strings.HasPrefix(rest, s3store.Reserved)
+	return rest, len(id) == 32 && !strings.HasPrefix(rest, store.Reserved)
 }
 
 type responder func(http.ResponseWriter)

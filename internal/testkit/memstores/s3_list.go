@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 type entry struct {
@@ -83,7 +83,7 @@ func (b *S3Server) listBoth(q *Request, op core.Op) (r core.Reply) {
 	if prefix != "" || r.Outcome != core.OK {
 		return r
 	}
-	beside := b.apply(q, core.List(op.Store, folder+s3store.Reserved, op.End, int(op.Num)))
+	beside := b.apply(q, core.List(op.Store, folder+store.Reserved, op.End, int(op.Num)))
 	all := append(r.Items, beside.Items...)
 	slices.SortFunc(all, func(x, y core.Item) int { return strings.Compare(x.Key, y.Key) })
 	n := min(len(all), int(op.Num))

@@ -17,7 +17,7 @@ import (
 
 	"nova/core"
 	"nova/core/law"
-	"nova/prod/s3store"
+	"nova/prod/store"
 	"nova/sim/checks"
 	"nova/sim/world"
 )
@@ -26,7 +26,7 @@ import (
 type Stores struct {
 	*Model
 	Meta    *Database
-	S3      s3store.Config // It also reaches the URLs of Serve.
+	S3      store.Config // It also reaches the URLs of Serve.
 	Buckets [core.Classes][]string
 	Dials   core.Dials
 	// S3Handler answers at S3.URL. A test may serve it behind a handler of its own.
@@ -88,7 +88,7 @@ func StartWith(t testing.TB, d core.Dials, buckets [core.Classes][]string, spare
 	ctx, stop := context.WithCancel(context.Background())
 	s.life = ctx
 	url, _ := s.Serve(s.S3Handler)
-	s.S3 = s3store.Config{URL: url, Region: "us-east-1", AccessKey: "key", SecretKey: "secret", Dial: s.DialContext}
+	s.S3 = store.Config{URL: url, Region: "us-east-1", AccessKey: "key", SecretKey: "secret", Dial: s.DialContext}
 	go s.expireLeases()
 	_, hasOthers := tests.LoadOrStore(t, true)
 	t.Cleanup(func() {

@@ -17,7 +17,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/internal/wait"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 const (
@@ -33,7 +33,7 @@ var ErrLost = fmt.Errorf("this server was stalled or cut off for over %v, and an
 
 // Lock is held until Release. If its lease runs out, it is taken again, or lost.
 type Lock struct {
-	session     exec.Session
+	session     driver.Session
 	key, holder string
 	log         *slog.Logger
 	stop        context.CancelFunc
@@ -41,7 +41,7 @@ type Lock struct {
 }
 
 // TakeTurn waits until no other server is preparing the cluster, and tells waits why.
-func TakeTurn(ctx context.Context, db exec.Database, log *slog.Logger, waits func(why string)) (*Lock, error) {
+func TakeTurn(ctx context.Context, db driver.Database, log *slog.Logger, waits func(why string)) (*Lock, error) {
 	const why = "another server is opening, making or restoring the cluster"
 	return take(ctx, db, log, func(try int) string {
 		if try%240 == 1 {
@@ -56,7 +56,7 @@ func TakeTurn(ctx context.Context, db exec.Database, log *slog.Logger, waits fun
 }
 
 // TakeNumber takes the lowest number from 1 that no other server has, and that is not retired.
-func TakeNumber(ctx context.Context, db exec.Database, log *slog.Logger, retired func(number int) bool) (l *Lock, number int, err error) {
+func TakeNumber(ctx context.Context, db driver.Database, log *slog.Logger, retired func(number int) bool) (l *Lock, number int, err error) {
 	l, err = take(ctx, db, log, func(int) string {
 		number++
 		for retired(number) {
@@ -68,7 +68,7 @@ func TakeNumber(ctx context.Context, db exec.Database, log *slog.Logger, retired
 }
 
 // take tries one name after another, until a lock is free.
-func take(ctx context.Context, db exec.Database, log *slog.Logger, name func(try int) string) (*Lock, error) {
+func take(ctx context.Context, db driver.Database, log *slog.Logger, name func(try int) string) (*Lock, error) {
 	session, err := db.Session(core.Ms(ttl.Milliseconds()), log)
 	if err != nil {
 		return nil, err

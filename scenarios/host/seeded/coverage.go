@@ -15,8 +15,8 @@ import (
 
 // coveredPackages are the parts of the host that decide what clients are told.
 var coveredPackages = []string{
-	"./prod/daemon/internal/gate", "./prod/daemon/internal/ingest", "./prod/daemon/internal/readahead",
-	"./prod/front/...", "./prod/streams", "./prod/budget", "./prod/wiring", "./prod/internal/roster", "./prod/mirror", "./prod/daemon", "./internal/commands/transfer",
+	"./prod/gate", "./prod/star/ingest", "./prod/star/readahead",
+	"./prod/api/...", "./prod/streams", "./prod/budget", "./prod/server", "./prod/roster", "./prod/mirror", "./prod/daemon", "./prod/transfer",
 }
 
 // block is a run of statements in a coverage profile.

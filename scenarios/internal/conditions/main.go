@@ -20,16 +20,16 @@ import (
 
 // servingPath are the packages that decide what clients are told.
 var servingPath = []string{
-	"prod/daemon/internal/gate", "prod/daemon/internal/ingest", "prod/daemon/internal/readahead",
-	"prod/front", "prod/front/internal/duplex", "prod/front/internal/forward", "prod/streams",
+	"prod/gate", "prod/star/ingest", "prod/star/readahead",
+	"prod/api", "prod/api/duplex", "prod/api/forward", "prod/streams",
 }
 
 // host are all counted packages. The adapters of real stores have conformance suites instead.
 var host = slices.Concat(servingPath, []string{
-	"prod/daemon", "prod/daemon/internal/auditlog", "prod/daemon/internal/dryrun", "prod/daemon/internal/records",
-	"prod/daemon/internal/salvage", "prod/daemon/internal/scan", "prod/daemon/internal/scattered", "prod/daemon/internal/tails",
-	"prod/daemon/internal/verify", "prod/budget", "prod/cache", "prod/dirstore", "prod/exec", "prod/mirror", "prod/wiring",
-	"prod/internal/access", "prod/internal/roster", "internal/commands/transfer",
+	"prod/daemon", "prod/auditlog", "prod/restore/dryrun", "prod/star/records",
+	"prod/admin/salvage", "prod/daemon/internal/scan", "prod/star/scattered", "prod/star/tails",
+	"prod/admin/verify", "prod/budget", "prod/cache", "prod/store/dir", "prod/driver", "prod/mirror", "prod/server",
+	"prod/access", "prod/roster", "prod/transfer",
 })
 
 // options are the flags, and the packages whose own seeds run and whose conditions are listed.

@@ -10,12 +10,12 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/internal/testkit/embeddedtest"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
-	"nova/prod/overview"
-	"nova/prod/s3store"
+	"nova/prod/meta/etcd"
+	"nova/prod/status"
+	"nova/prod/store"
 )
 
 // bench is a cluster on embedded stores, and how it is looked at.
@@ -23,7 +23,7 @@ type bench struct {
 	t       *testing.T
 	ctx     context.Context
 	cluster *daemon.Cluster
-	config  overview.Config
+	config  status.Config
 	stack   *embedded.Stack
 }
 
@@ -41,8 +41,8 @@ const prefix = "nova/"
 
 func configOf(stack *embedded.Stack, d core.Dials) daemon.Config {
 	return daemon.Config{
-		Meta:    etcdmeta.Database{Client: stack.Client(), Prefix: prefix},
-		S3:      s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
+		Meta:    etcd.Database{Client: stack.Client(), Prefix: prefix},
+		S3:      store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
 		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, Dials: patient(d), Log: slog.New(slog.DiscardHandler),
 	}
 }
@@ -67,14 +67,14 @@ func newBench(t *testing.T) *bench {
 	cfg := configOf(stack, daemon.Brisk())
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
-	looks := overview.Config{Meta: cfg.Meta.(etcdmeta.Database), S3: cfg.S3, Buckets: cfg.Buckets, Dials: cfg.Dials}
+	looks := status.Config{Meta: cfg.Meta.(etcd.Database), S3: cfg.S3, Buckets: cfg.Buckets, Dials: cfg.Dials}
 	return &bench{t, ctx, opened(t, cfg), looks, stack}
 }
 
 // open opens the overview.
-func (b *bench) open() *overview.Overview {
+func (b *bench) open() *status.Overview {
 	b.t.Helper()
-	o, err := overview.Open(b.ctx, b.config)
+	o, err := status.Open(b.ctx, b.config)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func fill(ctx context.Context, t *testing.T, s *daemon.Session, star *daemon.Sta
 }
 
 // reasonWith finds a reason that has a text.
-func reasonWith(t *testing.T, s *overview.Status, text string) {
+func reasonWith(t *testing.T, s *status.Status, text string) {
 	t.Helper()
 	if !strings.Contains(strings.Join(s.Reasons, "\n"), text) {
 		t.Errorf("no reason has %q: %q", text, s.Reasons)

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/etcdmeta"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/meta/etcd"
+	"nova/prod/store"
 )
 
 // sinks keeps what it is given.
@@ -37,7 +37,7 @@ func (b blobs) Blob(h uint64) ([]byte, bool) { v, ok := b[h]; return v, ok }
 
 // real is a driver over the embedded servers, with buckets "one" and "two".
 type real struct {
-	*exec.Driver
+	*driver.Driver
 	t     *testing.T
 	sinks *sinks
 	blobs blobs
@@ -47,25 +47,25 @@ func newReal(t *testing.T) *real {
 	t.Helper()
 	stack := embeddedtest.Start(t, "one", "two")
 	log := slog.New(slog.DiscardHandler)
-	meta, err := etcdmeta.Open(etcdmeta.Config{Client: stack.Client(), Prefix: "/nova/", SessionTTL: 2000, Log: log})
+	meta, err := etcd.Open(etcd.Config{Client: stack.Client(), Prefix: "/nova/", SessionTTL: 2000, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = meta.Close(context.Background()) })
-	end, err := s3store.Connect(s3store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey})
+	end, err := store.Connect(store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(end.Close)
 	r := &real{t: t, sinks: &sinks{by: map[int]string{}}, blobs: blobs{}}
-	o := exec.Options{Dials: core.SpecDials(), Meta: meta, Stores: map[core.Store]exec.ObjectStore{}, Sinks: r.sinks, Blobs: r.blobs,
-		Cache: exec.NewCache(64 << 20), Buffer: 1 << 20, Backoff: time.Millisecond, Log: log}
+	o := driver.Options{Dials: core.SpecDials(), Meta: meta, Stores: map[core.Store]driver.ObjectStore{}, Sinks: r.sinks, Blobs: r.blobs,
+		Cache: driver.NewCache(64 << 20), Buffer: 1 << 20, Backoff: time.Millisecond, Log: log}
 	for _, b := range []string{"one", "two"} {
-		if o.Stores[core.Store(b)], err = end.Store(core.Store(b), s3store.Bucket{Name: b}); err != nil {
+		if o.Stores[core.Store(b)], err = end.Store(core.Store(b), store.Bucket{Name: b}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if r.Driver, err = exec.New(o); err != nil {
+	if r.Driver, err = driver.New(o); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.Close)
@@ -166,12 +166,12 @@ func TestLifeOfBytes(t *testing.T) {
 	r.do(core.Delete(two), core.OK)
 	r.do(core.Delete(two), core.OK)
 	for _, body := range [][]core.Piece{{range_(one, 2*mib, 9*mib, two)}, {range_(one, 2*mib, mib/2, two)}} {
-		if v := r.do(core.Create(bad, body, soon()), core.Refused).Val; v != exec.SourceAbsent && body[0].Len > mib { // the small one may be in the cache
+		if v := r.do(core.Create(bad, body, soon()), core.Refused).Val; v != driver.SourceAbsent && body[0].Len > mib { // the small one may be in the cache
 			t.Errorf("%q", v)
 		}
 	}
 	up = r.do(core.CreateUpload(out, soon()), core.OK).Val
-	if v := r.do(core.CopyPart(out, up, 1, range_(one, 0, 5*mib), soon()), core.Refused).Val; v != exec.SourceAbsent {
+	if v := r.do(core.CopyPart(out, up, 1, range_(one, 0, 5*mib), soon()), core.Refused).Val; v != driver.SourceAbsent {
 		t.Errorf("%q", v)
 	}
 	if ups := r.do(core.ListUploads(out), core.OK).Items; len(ups) != 1 || ups[0].Upload != up {

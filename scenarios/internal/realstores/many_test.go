@@ -22,8 +22,8 @@ import (
 	"nova/core/plan"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/etcdmeta"
-	"nova/prod/overview"
+	"nova/prod/meta/etcd"
+	"nova/prod/status"
 )
 
 const minute = 60_000
@@ -80,12 +80,12 @@ func TestNothingFrequentVisitsAllStreams(t *testing.T) {
 	_, _, err := b.open().Streams(b.ctx, "b/", 10) // A process walks a list once.
 	b.must(err)
 
-	etcd, err := clientv3.New(clientv3.Config{Endpoints: b.stack.Etcd})
+	db, err := clientv3.New(clientv3.Config{Endpoints: b.stack.Etcd})
 	b.must(err)
-	defer func() { _ = etcd.Close() }()
-	kv := &countingKV{KV: etcd.KV, prefix: prefix}
-	etcd.KV = kv
-	meta := etcdmeta.Database{Client: etcd, Prefix: kv.prefix}
+	defer func() { _ = db.Close() }()
+	kv := &countingKV{KV: db.KV, prefix: prefix}
+	db.KV = kv
+	meta := etcd.Database{Client: db, Prefix: kv.prefix}
 	b.config.Meta = meta
 	visitsFew := func(what string, done func() bool) {
 		t.Helper()
@@ -115,9 +115,9 @@ func TestNothingFrequentVisitsAllStreams(t *testing.T) {
 		page, more, err := b.open().Streams(b.ctx, "b/", 10)
 		return err == nil && more && len(page) == 10
 	})
-	var s overview.Status
+	var s status.Status
 	visitsFew("a status", func() bool {
-		s = overview.StatusOf(b.ctx, b.config)
+		s = status.StatusOf(b.ctx, b.config)
 		return len(s.Unread) == 0 && s.Usage.BackupOvertaken
 	})
 

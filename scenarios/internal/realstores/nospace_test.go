@@ -17,11 +17,11 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
+	"nova/prod/driver"
 	"nova/prod/embedded"
-	"nova/prod/embedded/embeddedtest"
-	"nova/prod/exec"
 )
 
 const nospaceQuota = 16 << 20
@@ -113,7 +113,7 @@ type outOfSpace struct {
 	stack *embedded.Stack
 	c     *daemon.Cluster
 	s     *daemon.Session
-	meta  exec.Session
+	meta  driver.Session
 	live  []uint64 // settled streams that stay
 	dead  []uint64 // deleted ones whose objects wait for their reap-checks
 	gone  uint64   // a deleted one whose rows wait for their teardown

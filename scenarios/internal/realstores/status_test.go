@@ -18,8 +18,8 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/etcdmeta"
-	"nova/prod/overview"
+	"nova/prod/meta/etcd"
+	"nova/prod/status"
 )
 
 func TestStatusTellsUsage(t *testing.T) {
@@ -27,7 +27,7 @@ func TestStatusTellsUsage(t *testing.T) {
 	b := newBench(t)
 	b.cluster.WatchFile("tokens", func(_ context.Context, report func(error)) { report(errors.New("line 2 is broken")) })
 	b.cluster.ReportUsage()
-	for ; overview.StatusOf(b.ctx, b.config).Usage.Reports == 0; time.Sleep(200 * time.Millisecond) {
+	for ; status.StatusOf(b.ctx, b.config).Usage.Reports == 0; time.Sleep(200 * time.Millisecond) {
 		b.must(b.ctx.Err())
 	}
 	session, err := b.cluster.NewSession(nil)
@@ -41,10 +41,10 @@ func TestStatusTellsUsage(t *testing.T) {
 	_, err = b.stack.Client().Compact(b.ctx, compacted)
 	b.must(err)
 	b.put(core.Put(keys.RevocationKey, "")) // a revision after the compacted one
-	var s overview.Status
+	var s status.Status
 	for ; s.Usage.Requests["put"] == 0; time.Sleep(200 * time.Millisecond) {
 		b.must(b.ctx.Err())
-		s = overview.StatusOf(b.ctx, b.config)
+		s = status.StatusOf(b.ctx, b.config)
 	}
 	for _, known := range []int64{0, compacted - 1, compacted} {
 		if oldest, newest, err := b.config.Meta.History(b.ctx, known); err != nil || oldest != compacted || newest <= oldest {
@@ -75,14 +75,14 @@ func TestStatusOfASilentEtcd(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	b.must(err)
 	defer func() { _ = silent.Close() }()
-	cfg := etcdmeta.ClientConfig([]string{"http://" + silent.Addr().String()})
+	cfg := etcd.ClientConfig([]string{"http://" + silent.Addr().String()})
 	cfg.Logger = zap.NewNop()
 	b.config.Meta.Client, err = clientv3.New(cfg)
 	b.must(err)
 	defer func() { _ = b.config.Meta.Client.Close() }()
 	began := time.Now()
-	s := overview.StatusOf(b.ctx, b.config)
-	if took := time.Since(began); took > time.Minute || s.Verdict != overview.NoAnswer {
+	s := status.StatusOf(b.ctx, b.config)
+	if took := time.Since(began); took > time.Minute || s.Verdict != status.NoAnswer {
 		t.Errorf("%s after %v", s.Verdict, took)
 	}
 	var text strings.Builder
@@ -95,9 +95,9 @@ func TestStatusOfASilentEtcd(t *testing.T) {
 		"status": "<h1><i></i>etcd does not answer</h1>", "why?what=b/n": "There is no answer: ", "streams": "etcd has not answered",
 	} {
 		asking.Go(func() {
-			console, page, began := overview.NewConsole(b.config), httptest.NewRecorder(), time.Now()
+			console, page, began := status.NewConsole(b.config), httptest.NewRecorder(), time.Now()
 			defer console.Close()
-			console.ServeHTTP(page, httptest.NewRequestWithContext(b.ctx, http.MethodGet, overview.ConsolePath+part, nil))
+			console.ServeHTTP(page, httptest.NewRequestWithContext(b.ctx, http.MethodGet, status.ConsolePath+part, nil))
 			if took := time.Since(began); took > time.Minute || !strings.Contains(page.Body.String(), says) {
 				t.Errorf("the console's %s after %v:\n%s", part, took, page.Body)
 			}

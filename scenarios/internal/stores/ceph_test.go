@@ -11,7 +11,7 @@ import (
 
 	"nova/internal/testkit/tier"
 	"nova/prod/embedded"
-	"nova/prod/s3store"
+	"nova/prod/store"
 )
 
 // Debian's Ceph accepts any CRC-32C, and ignores If-None-Match when it completes an upload.
@@ -105,6 +105,6 @@ func startCeph(t *testing.T) server {
 	})
 	return server{
 		scheme: "s3", flags: []string{"--s3", e.URL}, env: []string{"AWS_ACCESS_KEY_ID=" + e.AccessKey, "AWS_SECRET_ACCESS_KEY=" + e.SecretKey},
-		config: s3store.Config{URL: e.URL, AccessKey: e.AccessKey, SecretKey: e.SecretKey}, logs: "each object is sent in one request",
+		config: store.Config{URL: e.URL, AccessKey: e.AccessKey, SecretKey: e.SecretKey}, logs: "each object is sent in one request",
 	}
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob"
 
 	"nova/internal/child"
-	"nova/internal/provider/azure"
-	"nova/internal/provider/google"
 	"nova/internal/testkit/ports"
 	"nova/internal/testkit/tier"
-	"nova/prod/s3store"
+	"nova/prod/store"
+	"nova/prod/store/azure"
+	"nova/prod/store/gcs"
 )
 
 const azureAccount, azureKey = "nova", "bm90IGEgc2VjcmV0"
@@ -47,9 +47,9 @@ func startFakeGCS(t *testing.T) server {
 	answer, err := http.Post(url+"/storage/v1/b", "application/json", strings.NewReader(`{"name": "`+bucket+`"}`))
 	must(t, err)
 	must(t, answer.Body.Close())
-	cloud, err := google.Connect(t.Context(), url, nil)
+	cloud, err := gcs.Connect(t.Context(), url, nil)
 	must(t, err)
-	return server{scheme: "gs", flags: []string{"--cloud-endpoint", url}, config: s3store.Config{Cloud: cloud}, logs: "has run on an emulator only"}
+	return server{scheme: "gs", flags: []string{"--cloud-endpoint", url}, config: store.Config{Cloud: cloud}, logs: "has run on an emulator only"}
 }
 
 func startAzurite(t *testing.T) server {
@@ -68,7 +68,7 @@ func startAzurite(t *testing.T) server {
 	must(t, err)
 	cloud, err := azure.Connect(t.Context(), "", url, nil)
 	must(t, err)
-	return server{scheme: "az", flags: []string{"--cloud-endpoint", url}, config: s3store.Config{Cloud: cloud}, logs: "has run on an emulator only"}
+	return server{scheme: "az", flags: []string{"--cloud-endpoint", url}, config: store.Config{Cloud: cloud}, logs: "has run on an emulator only"}
 }
 
 // installed returns a path in the folder of .ci/emulators.

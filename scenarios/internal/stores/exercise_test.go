@@ -14,9 +14,9 @@ import (
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/poll"
 	"nova/prod/client"
-	"nova/prod/exec"
+	"nova/prod/driver"
 	"nova/prod/s2"
-	"nova/prod/s3store"
+	"nova/prod/store"
 	"nova/scenarios/internal/fleet"
 )
 
@@ -26,7 +26,7 @@ const bucket, streams = "streams", 4
 type server struct {
 	scheme     string
 	flags, env []string // by which nova reaches it
-	config     s3store.Config
+	config     store.Config
 	logs       string // what nova serve must say of it
 }
 
@@ -87,12 +87,12 @@ func (r *rig) start(dir string, flags ...string) *fleet.Process {
 }
 
 // store reaches the whole bucket.
-func (r *rig) store() *s3store.Store {
+func (r *rig) store() *store.Store {
 	r.t.Helper()
-	endpoint, err := s3store.Connect(r.config)
+	endpoint, err := store.Connect(r.config)
 	must(r.t, err)
 	r.t.Cleanup(endpoint.Close)
-	store, err := endpoint.Store(bucket, s3store.Bucket{Name: bucket})
+	store, err := endpoint.Store(bucket, store.Bucket{Name: bucket})
 	must(r.t, err)
 	return store
 }
@@ -129,9 +129,9 @@ func (r *rig) check() {
 
 // demo runs the demo beside other keys, one of which looks like the folder of another run.
 func (r *rig) demo() {
-	others := []string{"shown/" + s3store.DemoFolder + "other/key", "shown/photo"}
+	others := []string{"shown/" + store.DemoFolder + "other/key", "shown/photo"}
 	for _, key := range others {
-		empty := &exec.Body{Open: func() io.ReadCloser { return http.NoBody }}
+		empty := &driver.Body{Open: func() io.ReadCloser { return http.NoBody }}
 		_, err := r.store().Do(r.t.Context(), core.Create(core.Obj{Store: bucket, Key: key}, nil, core.Ms(time.Now().Add(time.Minute).UnixMilli())), empty)
 		must(r.t, err)
 	}

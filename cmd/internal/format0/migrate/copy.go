@@ -12,7 +12,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/format0"
 	"nova/prod/daemon"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 const (
@@ -134,7 +134,7 @@ func (c *streamCopy) flush(ctx context.Context) error {
 		Bucket: c.stream.Bucket, Stream: c.id, Epoch: e.Epoch, First: e.First,
 		Inc: keys.Incarnation{Generation: e.Generation, CreatedRev: e.CreatedRev}, HasInc: true,
 	}.Key()}
-	body := &exec.Body{N: e.Bytes, CRC: format.CRC(object), HasCRC: true, Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader(object)) }}
+	body := &driver.Body{N: e.Bytes, CRC: format.CRC(object), HasCRC: true, Open: func() io.ReadCloser { return io.NopCloser(bytes.NewReader(object)) }}
 	if _, err := c.buckets.Do(ctx, core.Create(o, nil, 0), body); err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/prod/daemon"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 // Invariant: once an old object is deleted, the buckets alone can restore the copies, and no other
@@ -22,7 +22,7 @@ import (
 
 // markKey is an object below a cluster's id, one in each bucket. It says that the cluster's
 // migration may have deleted objects of format 0. Only the key counts, and it is never deleted.
-const markKey = s3store.Reserved + "migrated"
+const markKey = store.Reserved + "migrated"
 
 // backUpAndMark precedes the first deletion. The marks come last, because they advise a restore.
 func (m *migration) backUpAndMark(ctx context.Context) error {
@@ -30,7 +30,7 @@ func (m *migration) backUpAndMark(ctx context.Context) error {
 		return err
 	}
 	const text = "from format 0"
-	body := &exec.Body{
+	body := &driver.Body{
 		N: int64(len(text)), CRC: format.CRC([]byte(text)), HasCRC: true,
 		Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(text)) },
 	}

@@ -14,8 +14,8 @@ import (
 	"nova/core/format"
 	"nova/internal/retry"
 	"nova/prod/daemon"
-	"nova/prod/exec"
-	"nova/prod/s3store"
+	"nova/prod/driver"
+	"nova/prod/store"
 )
 
 const (
@@ -40,7 +40,7 @@ func Retry(ctx context.Context, request func(context.Context) error) error {
 }
 
 // Rows reads a metastore in which nobody else writes.
-type Rows struct{ Meta exec.Database }
+type Rows struct{ Meta driver.Database }
 
 // Each calls f for the rows of [from, end). Every page is read at the newest revision, so f may
 // take longer than etcd keeps its history.
@@ -81,16 +81,16 @@ func (r Rows) Number(ctx context.Context, key string) (uint64, error) {
 // Buckets reaches the objects of one cluster, in whichever bucket a row names.
 type Buckets struct {
 	config   daemon.Config
-	endpoint *s3store.Endpoint
+	endpoint *store.Endpoint
 	mu       sync.Mutex
-	stores   map[core.Store]*s3store.Store
+	stores   map[core.Store]*store.Store
 }
 
 // Connect reaches the objects of a cluster. Those of the zero Cluster are at the buckets' roots.
 func Connect(c daemon.Config, owner format.Cluster) (*Buckets, error) {
 	c.S3.Cluster, c.S3.Log = owner, c.Log
-	endpoint, err := s3store.Connect(c.S3)
-	return &Buckets{config: c, endpoint: endpoint, stores: map[core.Store]*s3store.Store{}}, err
+	endpoint, err := store.Connect(c.S3)
+	return &Buckets{config: c, endpoint: endpoint, stores: map[core.Store]*store.Store{}}, err
 }
 
 // Close drops the connections.
@@ -100,7 +100,7 @@ func (b *Buckets) Close() { b.endpoint.Close() }
 func (b *Buckets) Home(c core.Class) core.Store { return core.Store(b.config.Buckets[c][0]) }
 
 // Store returns a store by name.
-func (b *Buckets) Store(name core.Store) (s *s3store.Store, err error) {
+func (b *Buckets) Store(name core.Store) (s *store.Store, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.stores[name] == nil {
@@ -110,7 +110,7 @@ func (b *Buckets) Store(name core.Store) (s *s3store.Store, err error) {
 }
 
 // Do performs an idempotent operation, with retries. Exists counts as success.
-func (b *Buckets) Do(ctx context.Context, op core.Op, body *exec.Body) (reply core.Reply, err error) {
+func (b *Buckets) Do(ctx context.Context, op core.Op, body *driver.Body) (reply core.Reply, err error) {
 	s, err := b.Store(op.Store)
 	if err != nil {
 		return reply, err

@@ -8,7 +8,7 @@ import (
 
 	"nova/core"
 	"nova/internal/sizes"
-	"nova/prod/exec"
+	"nova/prod/driver"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 // Rows calls f for every row in [from, end) at one revision (0: the newest), in the order of
 // their keys, and returns the revision. An empty end stands for the last row of the cluster.
 // Rows is for people who look at a live metastore, not for a path that must be quick.
-func Rows(ctx context.Context, meta exec.Database, rev int64, from, end string, f func(core.Row) error) (int64, error) {
+func Rows(ctx context.Context, meta driver.Database, rev int64, from, end string, f func(core.Row) error) (int64, error) {
 	page := NewPages(meta, rev, from, end)
 	for !page.done {
 		rows, err := page.Next(ctx)
@@ -45,14 +45,14 @@ var ErrTimeout = fmt.Errorf("the metastore has not answered for %v: does it run?
 
 // Pages reads the rows of a range page by page, all at the same revision.
 type Pages struct {
-	meta      exec.Database
+	meta      driver.Database
 	rev       int64
 	from, end string
 	done      bool
 }
 
 // NewPages begins to read [from, end) at a revision (0: the newest).
-func NewPages(meta exec.Database, rev int64, from, end string) Pages {
+func NewPages(meta driver.Database, rev int64, from, end string) Pages {
 	return Pages{meta: meta, rev: rev, from: from, end: end}
 }
 

@@ -1,0 +1,92 @@
+package api
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"nova/prod/access"
+	"nova/prod/access/tenant"
+	"nova/prod/s2"
+)
+
+// AccessTokens is a Service that stores access tokens. With any other, their routes answer 501.
+type AccessTokens interface {
+	// IssueToken stores a token, which belongs to its issuer's tenant unless that is nil.
+	IssueToken(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (token string, err error)
+	ListTokens(ctx context.Context, l s2.List) (s2.TokenList, error)
+	RevokeToken(ctx context.Context, id string) error
+	// TokenRights returns what an issued token allows. It is called for every request and batch.
+	TokenRights(ctx context.Context, token string) (Rights, error)
+}
+
+// tokenStore returns the store of tokens, and the rights of a request's sender.
+func (h *handler) tokenStore(r *http.Request) (AccessTokens, Rights, error) {
+	store, ok := h.Service.(AccessTokens)
+	if !ok {
+		return nil, Rights{}, notHere(nil, r)
+	}
+	rights, err := h.Authenticate(r)
+	return store, rights, err
+}
+
+func (h *handler) issueToken(w http.ResponseWriter, r *http.Request) error {
+	store, rights, err := h.tokenStore(r)
+	if err != nil {
+		return err
+	}
+	var ask s2.TokenInfo
+	if err := h.decode(r, false, &ask); err != nil {
+		return err
+	}
+	if ask, err = rights.Delegate(ask, time.Now()); err != nil {
+		return err
+	}
+	token, err := store.IssueToken(r.Context(), ask, rights.Tenant)
+	rights.Audit(h.Log, r, s2.OpIssueToken, err, slog.String("id", ask.ID))
+	if err != nil {
+		return err
+	}
+	return h.answerJSON(w, r, http.StatusCreated, s2.IssuedToken{AccessToken: token})
+}
+
+func (h *handler) listTokens(w http.ResponseWriter, r *http.Request) error {
+	store, rights, err := h.tokenStore(r)
+	if err != nil {
+		return err
+	}
+	l, err := s2.ParseList(r.URL.Query())
+	if err != nil {
+		return err
+	}
+	page, more, err := access.Listing[s2.TokenInfo]{
+		Op: s2.OpListTokens, Name: func(t s2.TokenInfo) string { return t.ID },
+		Fetch: func(l s2.List) ([]s2.TokenInfo, bool, error) {
+			page, err := store.ListTokens(r.Context(), l)
+			return page.AccessTokens, page.HasMore, err
+		},
+	}.Page(rights, l)
+	return h.answerFound(w, r, s2.TokenList{AccessTokens: page, HasMore: more}, err)
+}
+
+func (h *handler) revokeToken(w http.ResponseWriter, r *http.Request) error {
+	store, rights, err := h.tokenStore(r)
+	if err != nil {
+		return err
+	}
+	id := r.PathValue("id")
+	if err := s2.CheckTokenID(id); err != nil {
+		return s2.Errorf(s2.CodeBadPath, "%v", err)
+	}
+	if err := rights.CheckToken(id, s2.OpRevokeToken); err != nil {
+		return err
+	}
+	err = store.RevokeToken(r.Context(), id)
+	rights.Audit(h.Log, r, s2.OpRevokeToken, err, slog.String("id", id))
+	if err != nil {
+		return err
+	}
+	answerDone(w, http.StatusNoContent)
+	return nil
+}

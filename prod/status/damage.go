@@ -1,0 +1,96 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
+	"nova/internal/remedy"
+	"nova/prod/daemon"
+)
+
+// Damage counts what readers, duties and scrubs have found missing or damaged.
+type Damage struct {
+	Records int64 `json:"records"` // chunks of slots, and settled objects, with records that have no intact copy
+	Copies  int64 `json:"copies"`  // slots and objects of backups or the change log that lack a copy
+}
+
+func (d *Damage) problems(spell remedy.Speller) (reasons []string) {
+	if d.Records > 0 {
+		reasons = append(reasons, fmt.Sprintf("records in %s have no intact copy: %s says which. "+
+			"Run %s --for 1h --reason rebuild at once: %s needs copies that auditors delete",
+			count(d.Records, "place", "places"), spell.Command("nova lost ls"), spell.Command("nova pause all"),
+			spell.Command("nova bucket repair --rebuild")))
+	}
+	if d.Copies > 0 {
+		reasons = append(reasons, fmt.Sprintf("a copy of %s is missing or damaged: %s says where",
+			count(d.Copies, "slot or backup object", "slots or backup objects"), spell.Command("nova lost ls --copies")))
+	}
+	return reasons
+}
+
+func (s *Status) violationProblems() []string {
+	v := &s.Violations
+	if v.Count == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("nova verify found %s of the invariants %s", count(v.Count, "violation", "violations"), ago(v.Found, s.At))
+	if len(v.First) > 0 {
+		text += fmt.Sprintf(", such as %v", v.First[0])
+	}
+	if v.Unwatched > 0 {
+		text += ". " + s.spell.Command("nova reclaim") + " removes objects that nothing watches"
+	}
+	return []string{text + ". " + s.spell.Command("nova verify --quick --report") + " checks again"}
+}
+
+// mostDamageFacts is how many damaged ranges an explanation names.
+const mostDamageFacts = 10
+
+// tellDamage says which of the wanted records of a stream have no intact copy. It reports whether
+// there are any.
+func (o *Overview) tellDamage(ctx context.Context, e *Explanation, id uint64, wanted func(*daemon.MissingRange) bool) (found bool, err error) {
+	told := 0
+	err = o.DamageIn(ctx, id, func(m daemon.MissingRange) error {
+		if !wanted(&m) {
+			return nil
+		}
+		if told++; told > mostDamageFacts {
+			e.tell(0, "further records have no intact copy: %s lists all", o.Spell.Command("nova lost ls"))
+			return errEnough
+		}
+		next := "Put the object back. If it is gone for good, give " + remedy.ShellWord(m.Handle()) + " to " + o.Spell.Command("nova lost accept")
+		if m.Accepted {
+			next = "Their loss is accepted: an auditor checks once more, and gives them up"
+		}
+		e.tell(m.Since, "records %d to %d have no intact copy: %s is %s. %s", m.First, m.Last, m.Object, m.Problem(), next)
+		return nil
+	})
+	return told > 0, unlessEnough(err)
+}
+
+// isLostChunk reports whether a settled object marks a record as lost, if its store answers.
+func (o *Overview) isLostChunk(ctx context.Context, key string, window format.FooterWindow, seq uint64) bool {
+	home := o.Identity().Home()
+	if o.stores[home] == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeWithin)
+	defer cancel()
+	at := core.Obj{Store: home, Key: key}
+	reply, _ := o.stores[at.Store].Do(ctx, core.ReadRange(at, window.Off, window.Len), nil) // tellStanding names a failure.
+	footer, _ := format.DecodeFooter(reply.Val)
+	return slices.ContainsFunc(footer.Chunks(), func(c format.Chunk) bool { return c.Lost() && c.First <= seq && seq < c.End() })
+}
+
+// tellCopies says which stores lack an intact copy of an object.
+func (o *Overview) tellCopies(ctx context.Context, e *Explanation, key string) error {
+	d, found, err := decoded(ctx, o, keys.DamagedCopies(key), format.DecodeDamagedCopies)
+	if found && err == nil {
+		e.tell(d.Since, "its copy in %s is missing or damaged; it should be in %s", d.Bad, d.Stores)
+	}
+	return err
+}

@@ -1,0 +1,86 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"nova/internal/remedy"
+	"nova/prod/driver"
+	"nova/prod/meta/etcd"
+)
+
+// Metastore is what an overview needs of etcd or PostgreSQL.
+type Metastore interface {
+	driver.Database
+	Health(ctx context.Context) ([]etcd.Member, error)
+	History(ctx context.Context, known int64) (oldest, newest int64, err error)
+}
+
+const etcdName, postgresName, pebbleName = "etcd", "PostgreSQL", "Pebble"
+
+func (c *Config) metastore(ctx context.Context) (Metastore, error) {
+	if c.Postgres != nil {
+		return c.Postgres(ctx)
+	}
+	return c.Meta, nil
+}
+
+func (c *Config) metastoreName() string {
+	if c.Postgres != nil {
+		return postgresName
+	}
+	return etcdName
+}
+
+// silentName is what a metastore is called before it has answered. A directory may have etcd or Pebble.
+func (c *Config) silentName() string {
+	if c.Setup == remedy.Directory {
+		return "the metastore"
+	}
+	return c.metastoreName()
+}
+
+// noMember explains why no member answers. A directory has only one, which is its server.
+func (c *Config) noMember(members []etcd.Member, err error) error {
+	if c.Setup != remedy.Directory || len(members) == 0 {
+		return err
+	}
+	return remedy.FindEtcd.Errorf("the metastore does not answer (%s)", members[0].Problem)
+}
+
+func isPebble(members []etcd.Member) bool {
+	return slices.ContainsFunc(members, func(m etcd.Member) bool { return m.Engine == etcd.PebbleVersion })
+}
+
+// metastoreName is the name for people. Status.Metastore calls Pebble etcd, for the programs that read it.
+func (s *Status) metastoreName() string {
+	if isPebble(s.Etcd) {
+		return pebbleName
+	}
+	return cmp.Or(s.silent, s.Metastore, etcdName)
+}
+
+// memberLine describes a member of etcd, the primary of PostgreSQL, or Pebble.
+func (s *Status) memberLine(m *etcd.Member) string {
+	if m.Engine == etcd.PebbleVersion {
+		return fmt.Sprintf("%s in use of %s, %s on disk", Bytes(m.InUse), Bytes(m.Quota), Bytes(m.Bytes))
+	}
+	if s.Metastore != postgresName || !m.Answers {
+		return memberLine(m)
+	}
+	use := Bytes(m.InUse).String() + " in use"
+	if s.Usage.Quota > 0 {
+		use += " of " + Bytes(s.Usage.Quota).String()
+	}
+	return fmt.Sprintf("%s, %s, %s, %s on disk", m.Address, m.Name, use, Bytes(m.Bytes))
+}
+
+// memberName introduces what a member reports.
+func (c *Config) memberName(m *etcd.Member) string {
+	if c.Postgres != nil {
+		return postgresName
+	}
+	return "etcd: member " + m.Name + " says"
+}

@@ -1,0 +1,83 @@
+package status
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+	"testing"
+
+	"nova/core/plan"
+	"nova/internal/remedy"
+	"nova/prod/daemon"
+	"nova/prod/meta/etcd"
+	"nova/prod/usage"
+)
+
+// ofEtcd matches what is true only of etcd. Flags keep its name.
+var ofEtcd = regexp.MustCompile(`(^|[^-])etcd|compact|defragment|empty pages|fit into|PostgreSQL|for history|leader|alarm`)
+
+func pebbleStatus(inUse int64, report usage.Report) *Status {
+	members := []etcd.Member{{Name: "nova", Answers: true, Leads: true, Engine: etcd.PebbleVersion, Bytes: 200, InUse: inUse, Quota: 1000}}
+	s := &Status{Metastore: etcdName, Etcd: members, Usage: usageOf(members, []usage.Report{report}, 5000)}
+	s.Usage.Revisions = 1
+	s.Usage.price(nil)
+	return s
+}
+
+func TestTheStatusOfPebbleGivesItsOwnRemedies(t *testing.T) {
+	for _, c := range []struct {
+		inUse, spans int64
+		partial      bool
+		report       usage.Report
+		want         string
+	}{
+		{inUse: 400, spans: 300, report: usage.Report{Uncompacted: warnUncompacted, Heap: 64, MostWaitingRows: 1}},
+		{inUse: 760, spans: 600, want: "Pebble uses 76% of its quota, mostly for spans, and new streams are refused: lower the load"},
+		{inUse: 760, spans: 10, want: "of several kinds, and new streams are refused: delete streams, or start with a larger --etcd-quota-mib"},
+		{inUse: 760, partial: true, want: "check the auditors"},
+		{report: usage.Report{Uncompacted: warnUncompacted + 1}, want: "Pebble has kept one revision for 3h"},
+		{report: usage.Report{BackupOvertaken: true}, want: "raise its --etcd-history"},
+		{report: usage.Report{Heap: 65}, want: "(its heap is at 65% of the limit): if the server has GOMEMLIMIT, raise that; otherwise double --memory-mib"},
+	} {
+		s := pebbleStatus(c.inUse, c.report)
+		s.Usage.Partial = c.partial
+		s.Usage.addRows("spans", rowSum{100, float64(c.spans)})
+		s.Reasons = s.Usage.problems(&Config{Setup: remedy.Directory})
+		if got := strings.Join(s.Reasons, "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%+v: %q", c, got)
+		}
+		var text strings.Builder
+		if err := s.Print(&text); err != nil {
+			t.Fatal(err)
+		}
+		hasLines := strings.Contains(text.String(), "in use of 1000 B, 200 B on disk") && strings.Contains(text.String(), "Pebble holds  spans")
+		if wrong := ofEtcd.FindString(text.String()); wrong != "" || !hasLines {
+			t.Errorf("%+v: the status has %q, or lacks Pebble's lines:\n%s", c, wrong, &text)
+		}
+	}
+}
+
+func TestRoundsOfTheCauseMemoryAreExplained(t *testing.T) {
+	for want, u := range map[string]Usage{
+		"rows wait": pebbleStatus(1, usage.Report{}).Usage,
+		"with --take-over a round of the cause memory begins once 300 or more wait. " +
+			"For fewer rounds, raise --memory-mib, which lets more rows wait and makes takeovers longer": pebbleStatus(1, usage.Report{MostWaitingRows: 300}).Usage,
+	} {
+		u.explainRewrites(daemon.Rewrites{Rounds: map[plan.Cause]int64{plan.CauseMemory: 3}}, &Config{})
+		if got := u.Rewrites.line(); !strings.HasSuffix(got, want) {
+			t.Errorf("%s; want the end %q", got, want)
+		}
+	}
+}
+
+func TestASilentDirectoryIsNotCalledEtcd(t *testing.T) {
+	silent, cause := []etcd.Member{{Problem: "connection refused"}}, errors.New("no member of etcd answers")
+	for setup, want := range map[remedy.Setup]string{
+		remedy.Directory: "the metastore does not answer (connection refused): does nova serve run with this --data?",
+		remedy.Fleet:     cause.Error(),
+	} {
+		if got := setup.Error((&Config{Setup: setup}).noMember(silent, cause)).Error(); got != want {
+			t.Errorf("%s; want %s", got, want)
+		}
+	}
+}

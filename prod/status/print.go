@@ -1,0 +1,282 @@
+package status
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"nova/core"
+	"nova/core/keys"
+	"nova/internal/human"
+	"nova/internal/remedy"
+	"nova/prod/daemon"
+	"nova/prod/meta/etcd"
+)
+
+// Print writes the status for people: one screen.
+func (s *Status) Print(to io.Writer) error {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "%s", strings.ToUpper(string(s.Verdict)))
+	if s.ID != "" {
+		fmt.Fprintf(&b, "   cluster %q (%s)", s.Name, s.ID)
+	}
+	fmt.Fprintf(&b, "   %s\n", Moment(s.At))
+	for _, r := range s.Reasons {
+		fmt.Fprintf(&b, "  ! %s\n", human.EscapeLine(r))
+	}
+	for _, note := range s.Usage.Notes {
+		fmt.Fprintf(&b, "  note: %s\n", human.EscapeLine(note))
+	}
+	for _, p := range pausesOf(s.Pauses) {
+		fmt.Fprintf(&b, "  ‖ %s\n", p)
+	}
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	for i := range s.Etcd {
+		_, _ = fmt.Fprintf(w, "%s\t%s\n", head(i, s.metastoreName()), s.memberLine(&s.Etcd[i]))
+	}
+	if s.Verdict != NoAnswer {
+		s.printParts(w)
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	if s.Verdict != NoAnswer {
+		fmt.Fprintf(&b, "\n%s\n", s.behind())
+		if err := s.printDuties(&b); err != nil {
+			return err
+		}
+		b.WriteByte('\n')
+		if err := s.printSpace(&b); err != nil {
+			return err
+		}
+		b.WriteByte('\n')
+		for _, line := range append(s.Usage.lines(s.metastoreName()), s.userLines()...) {
+			fmt.Fprintf(&b, "%-14s%s\n", line.Name, line.Text)
+		}
+	}
+	_, err := io.WriteString(to, human.Escape(b.String()))
+	return err
+}
+
+// behind says how far behind the duties are.
+func (s *Status) behind() string {
+	last, due := Duty{}, int64(0)
+	for _, d := range s.Duties {
+		due += d.Due
+		if d.Oldest > last.Oldest {
+			last = d
+		}
+	}
+	if due == 0 {
+		return "Nothing is past due."
+	}
+	markers := count(due, "marker is", "markers are")
+	if last.Name == "" { // GC's markers and the hints for stars have no time.
+		return markers + " past due."
+	}
+	return fmt.Sprintf("%s past due, the oldest for %s (%s).", markers, Span(last.Oldest), last.Name)
+}
+
+// head is the word that begins the first of several lines.
+func head(i int, word string) string {
+	if i > 0 {
+		return ""
+	}
+	return word
+}
+
+func memberLine(m *etcd.Member) string {
+	if !m.Answers {
+		return strings.TrimSpace(m.Name+" "+m.Address) + "  does not answer"
+	}
+	line := m.Name
+	if m.Leads {
+		line += ", the leader"
+	}
+	if m.Bytes == 0 {
+		return line + ", size unknown: this etcd user may not call Status"
+	}
+	line += ", " + Bytes(m.InUse).String() + " in use"
+	if m.Quota > 0 {
+		line += " of " + Bytes(m.Quota).String()
+	} else {
+		line += ", quota unknown (each process goes by its --etcd-quota-mib)"
+	}
+	if len(m.Alarms) == 0 {
+		line += ", no alarm"
+	}
+	return line
+}
+
+func (s *Status) printParts(w io.Writer) {
+	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\nundo\t%s\n", s.Format, s.metastoreBackupLine(), s.undoLine()) // The caller's Flush reports errors.
+	if s.Cuts > 0 {
+		_, _ = fmt.Fprintf(w, "cuts\t%s of a dead star ended lately: %s lists records behind the end\n",
+			count(s.Cuts, "chain", "chains"), s.spell.Command("nova lost ls --dropped"))
+	}
+	if line := s.copyLine(); line != "" {
+		_, _ = fmt.Fprintf(w, "copy\t%s\n", human.EscapeLine(line))
+	}
+	for i, x := range s.Stores {
+		_, _ = fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "stores"), x.Name, strings.TrimSpace(x.State()+"  "+human.EscapeLine(x.Place)))
+	}
+	for _, class := range s.UnservedClasses {
+		_, _ = fmt.Fprintf(w, "classes\tno %s star runs: the other stars serve streams of that class\n", class)
+	}
+	n := 0
+	for i := range s.Stars {
+		if x := &s.Stars[i]; isWorthALine(x) {
+			_, _ = fmt.Fprintf(w, "%s\t%s\n", head(n, "stars"), human.EscapeLine(starLine(x, s.spell)))
+			n++
+		}
+	}
+	if n == 0 {
+		fmt.Fprintf(w, "stars\tnone\n")
+	}
+	for i, server := range s.Servers {
+		_, _ = fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "servers"), human.Quote(server.Name), server.Summary())
+	}
+	for i, a := range s.Auditors {
+		_, _ = fmt.Fprintf(w, "%s\t%s  holds %s of every duty\n", head(i, "auditors"), human.Quote(a.Name), shards(a.Shards))
+	}
+	if len(s.Auditors) == 0 {
+		fmt.Fprintf(w, "auditors\tnone\n")
+	}
+}
+
+// isWorthALine leaves out the stars of which nothing is left to do.
+func isWorthALine(n *daemon.Node) bool {
+	return n.Alive || n.ToAbsorb > 0 || n.ToTrim > 0 || n.Unsettled > 0
+}
+
+func starLine(n *daemon.Node, spell remedy.Speller) string {
+	line := n.Name + "  " + n.State
+	if len(n.Classes) > 0 {
+		line += ", " + strings.Join(n.Classes, " and ")
+	}
+	if n.ConfiguredReplicas > 1 {
+		line += ", " + replicasOf(n)
+	}
+	if !n.Alive && n.Unsettled > 0 {
+		line += fmt.Sprintf(". Other stars lead its streams, and the settle duty ends %s of it", count(int64(n.Unsettled), "chain", "chains"))
+		if !isOfServe(n.Name) {
+			line += ". Start it again, or: " + spell.Command("nova node decommission") + " --star " + remedy.ShellWord(n.Name)
+		}
+	}
+	return line
+}
+
+// isOfServe reports whether nova serve has named a star. It cannot take another name, and so would not
+// start again after a decommission.
+func isOfServe(star string) bool { return strings.HasPrefix(star, "serve-") }
+
+func replicasOf(n *daemon.Node) string {
+	return fmt.Sprintf("%d of %d replicas", len(n.Replicas), n.ConfiguredReplicas)
+}
+
+// State says in a few words whether the store can be used.
+func (s *Store) State() string {
+	switch {
+	case s.Retired:
+		return "retired"
+	case !s.Answers:
+		return "NOT USABLE"
+	}
+	return "answers, and is the cluster's"
+}
+
+func shards(held []int) string {
+	if len(held) == 0 {
+		return "no shard"
+	}
+	text := make([]string, len(held))
+	for i, n := range held {
+		text[i] = fmt.Sprint(n)
+	}
+	if len(held) == 1 {
+		return "shard " + text[0]
+	}
+	return "shards " + strings.Join(text, " ")
+}
+
+func (s *Status) printDuties(b io.Writer) error {
+	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "DUTY\tSTATE\tDUE\tOLDEST\tDONE AN HOUR\tNEXT\tWHAT IT DOES")
+	for i := range s.Duties {
+		d := &s.Duties[i]
+		oldest, rate, next := "-", "-", "-"
+		if d.Oldest > 0 {
+			oldest = Span(d.Oldest).String()
+		}
+		if d.PerHour > 0 {
+			rate = fmt.Sprint(d.PerHour)
+		}
+		switch {
+		case d.Due > 0 && d.Clear > 0:
+			next = "clear in " + Span(d.Clear).String()
+		case d.Next > 0:
+			next = When(d.Next, s.At)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", d.Name, d.State, d.Due, oldest, rate, next, d.About)
+	}
+	return w.Flush()
+}
+
+func (s *Status) printSpace(b io.Writer) error {
+	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
+	x := &s.Space
+	about := ""
+	if !x.Exact {
+		about = "about "
+	}
+	fmt.Fprintf(w, "live\t%s%s\tand %s more in slots, to be rewritten\n", about, Bytes(x.Settled), Bytes(x.InSlots))
+	for i, g := range x.Garbage {
+		size := Bytes(g.Bytes).String()
+		if g.Bytes >= 0 {
+			size = about + size
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s: %s\n", head(i, "garbage"), size, g.What, goes(&g, s.At))
+	}
+	if len(x.Garbage) == 0 {
+		fmt.Fprintf(w, "garbage\tnone\t\n")
+	}
+	if x.Stays > 0 {
+		fmt.Fprintf(w, "stays\t%s%s\tdead parts of objects that are mostly alive: not worth a rewrite\n", about, Bytes(x.Stays))
+	}
+	return w.Flush()
+}
+
+// goes says when garbage goes.
+func goes(g *Garbage, now core.Ms) string {
+	n := count(g.Objects, "object", "objects")
+	if g.Late {
+		return fmt.Sprintf("%s, gone once %s catches up", n, g.Duty)
+	}
+	if g.Last-g.First < 1000 {
+		return fmt.Sprintf("%s, gone %s", n, When(g.First, now))
+	}
+	return fmt.Sprintf("%s, the first gone %s, the last %s", n, When(g.First, now), When(g.Last, now))
+}
+
+// pausesOf says what is paused, a line for all duties that were paused together.
+func pausesOf(all []daemon.Pause) (lines []string) {
+	for len(all) > 0 {
+		first, names := all[0], []string{}
+		all = slices.DeleteFunc(slices.Clone(all), func(p daemon.Pause) bool {
+			together := p.Since == first.Since && p.By == first.By
+			if together {
+				names = append(names, p.Duty)
+			}
+			return together
+		})
+		what := strings.Join(names, ", ")
+		if len(names) == keys.Queues {
+			what = "all duties"
+		}
+		lines = append(lines, fmt.Sprintf("%s paused by %s until %s: %s", what, human.Quote(first.By), Moment(first.Until), human.Quote(first.Reason)))
+	}
+	return lines
+}

@@ -1,0 +1,16 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"nova/prod/daemon"
+)
+
+func TestNoStarOfServeIsToBeDecommissioned(t *testing.T) {
+	for name, advised := range map[string]bool{"star-a": true, "serve-standard": false} {
+		if line := starLine(&daemon.Node{Name: name, Unsettled: 1}, nil); strings.Contains(line, "decommission") != advised {
+			t.Error(line)
+		}
+	}
+}

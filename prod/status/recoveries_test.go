@@ -1,0 +1,25 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"nova/prod/daemon"
+)
+
+func TestAStatusOffersOnlyToResumeARecovery(t *testing.T) {
+	o := &Overview{Cluster: &daemon.Cluster{}}
+	s := Status{
+		At:     2000,
+		Holds:  []daemon.Held{{Recovery: daemon.Recovery{At: 1000, Basin: "b", Stream: "s", ToBasin: "c", ToStream: "t"}}},
+		Closed: []Closed{{"c", "t"}},
+	}
+	o.judgeRecoveries(&s)
+	const resume = ": nova stream recover --basin b --to-basin c --at 1970-01-01T00:00:01.000Z --to t s"
+	if len(s.Reasons) != 2 || !strings.HasSuffix(s.Reasons[0], resume) || !strings.Contains(s.Reasons[1], "repeat your command") {
+		t.Errorf("%q", s.Reasons)
+	}
+	if text := strings.Join(s.Reasons, "\n"); strings.Contains(text, "--abort") || strings.Count(text, "nova ") != 1 {
+		t.Error(text)
+	}
+}

@@ -1,0 +1,96 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"nova/core/plan"
+	"nova/internal/remedy"
+	"nova/prod/daemon"
+)
+
+// Rewrites explains the part of the bill that rewrites cause, by the last 24 hours.
+type Rewrites struct {
+	daemon.Rewrites
+	Dollars     float64 `json:"dollars"`          // of those objects, estimated
+	WaitingRows int64   `json:"waiting_rows"`     // span rows
+	Advice      string  `json:"advice,omitempty"` // against the commonest cause of rounds
+	// MostWaitingRows is from how many of them a server with --take-over and Pebble begins a round for plan.CauseMemory.
+	// More may wait if other rows far outweigh them; see plan.RowBudget.
+	MostWaitingRows int64 `json:"most_waiting_rows,omitempty"`
+}
+
+const (
+	// putsPerRewrite is what a rewrite in a round costs, in PUTs: its own, its GETs, and its share of the change log.
+	putsPerRewrite = 1.8
+	// fewRounds in a day are not worth any advice: the age cap alone causes one.
+	fewRounds = 2
+)
+
+// explainRewrites needs the prices and the rows.
+func (u *Usage) explainRewrites(counted daemon.Rewrites, c *Config) {
+	r := Rewrites{Rewrites: counted, MostWaitingRows: u.mostWaiting}
+	if i := slices.IndexFunc(u.Rows, func(r RowUsage) bool { return r.Kind == "spans" }); i >= 0 {
+		r.WaitingRows = u.Rows[i].Rows
+	}
+	if !u.unbilled {
+		r.Dollars = float64(r.Objects) * putsPerRewrite * u.PutPrice / 1000
+	}
+	for _, cause := range r.causes() {
+		if r.Rounds[cause] > fewRounds {
+			r.Advice = cmp.Or(r.Advice, u.adviceAgainst(cause, c))
+		}
+	}
+	u.Rewrites = r
+}
+
+// adviceAgainst says how an operator gets fewer rounds of a cause, or returns "".
+func (u *Usage) adviceAgainst(cause plan.Cause, c *Config) string {
+	switch cause {
+	case plan.CauseQuota:
+		if u.MetastoreDisk.Bound(u.space()) != u.space() {
+			return "give the metastore's disk more room"
+		}
+		return remedy.RaiseQuota.For(c.Setup)
+	case plan.CauseMemory:
+		if u.mostWaiting > 0 { // Otherwise the rounds are those of an earlier server, which had --take-over.
+			return "raise --memory-mib, which lets more rows wait and makes takeovers longer"
+		}
+	case plan.CauseStaging:
+		return "raise --staging-mib"
+	case plan.CauseRestart:
+		return "restart less often"
+	case plan.CauseDeletion:
+		return "raise --erasure-delay"
+	case plan.CauseBulk: // These rounds save more than they cost.
+	}
+	return ""
+}
+
+// causes lists the causes of rounds, the commonest first.
+func (r *Rewrites) causes() []plan.Cause {
+	return slices.SortedFunc(maps.Keys(r.Rounds), func(a, b plan.Cause) int { return cmp.Or(cmp.Compare(r.Rounds[b], r.Rounds[a]), cmp.Compare(a, b)) })
+}
+
+func (r *Rewrites) line() string {
+	var rounds int64
+	var causes []string
+	for _, cause := range r.causes() {
+		rounds, causes = rounds+r.Rounds[cause], append(causes, fmt.Sprint(cause, " ", r.Rounds[cause]))
+	}
+	line := count(rounds, "round", "rounds") + " in 24 hours"
+	if rounds > 0 {
+		line += " (" + strings.Join(causes, ", ") + ")"
+	}
+	line += fmt.Sprintf(", %s for about $%.2f; %s", count(r.Objects, "object", "objects"), r.Dollars, count(r.WaitingRows, "row waits", "rows wait"))
+	if r.MostWaitingRows > 0 && r.Rounds[plan.CauseMemory] > 0 {
+		line += fmt.Sprintf(". A takeover loads every row, so with --take-over a round of the cause memory begins once %d or more wait", r.MostWaitingRows)
+	}
+	if r.Advice != "" {
+		line += ". For fewer rounds, " + r.Advice
+	}
+	return line
+}

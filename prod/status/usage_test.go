@@ -1,0 +1,56 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"nova/core/plan"
+	"nova/prod/driver"
+	"nova/prod/meta/etcd"
+	"nova/prod/usage"
+)
+
+func TestUsageProblems(t *testing.T) {
+	for _, c := range []struct {
+		inUse, spans int64
+		report       usage.Report
+		want         string
+	}{
+		{400, 300, usage.Report{Growth: 1}, ""},
+		{600, 300, usage.Report{}, ""},
+		{600, 300, usage.Report{Growth: 1}, "60% of its quota, mostly for spans, and at this rate appends are refused in 3m20s: run more auditors"},
+		{760, 10, usage.Report{Uncompacted: 30 * minute}, "mostly for history, and new streams are refused: compact"},
+		{760, 10, usage.Report{Uncompacted: 2 * minute}, "mostly for history or partly empty pages, and new streams are refused: run etcdctl defrag"},
+		{800, 600, usage.Report{}, "appends and new streams are refused"},
+		{10, 0, usage.Report{Uncompacted: 240 * minute}, "not been compacted for 4h"},
+	} {
+		c.report.Observed, c.report.Quota = minute, 1000 // This etcd reports no quota.
+		u := usageOf([]etcd.Member{{InUse: c.inUse}, {InUse: 1}}, []usage.Report{c.report, {Observed: 1, Growth: 99}}, 2000)
+		u.addRows("spans", rowSum{1, float64(c.spans)})
+		if got := strings.Join(u.problems(&Config{}), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+func TestAFullDiskOfTheMetastoreIsNamed(t *testing.T) {
+	disk := driver.MetastoreDisk{Folder: "/data/etcd/pebble", Bytes: 256 << 20, ReserveBytes: 48 << 20}
+	u := usageOf([]etcd.Member{{InUse: 100, Quota: 1 << 30}}, []usage.Report{{MetastoreDisk: disk}}, 0)
+	u.addRows("streams", rowSum{1, 100})
+	got := strings.Join(u.problems(&Config{}), "\n")
+	namesDisk := strings.Contains(got, "0 of 256 MiB free") && strings.Contains(got, disk.Folder)
+	if !namesDisk || strings.Contains(got, "delete") || strings.Contains(got, "quota") {
+		t.Error(got)
+	}
+	if advice := u.adviceAgainst(plan.CauseQuota, &Config{}); !strings.Contains(advice, "disk more room") {
+		t.Errorf("the advice against early rounds is %q", advice)
+	}
+}
+
+func TestAMemberWithoutAQuotaNamesTheFlag(t *testing.T) {
+	for quota, want := range map[int64]string{0: "quota unknown (each process goes by its --etcd-quota-mib)", 1 << 30: "in use of 1"} {
+		if line := memberLine(&etcd.Member{Answers: true, Bytes: 1, Quota: quota}); !strings.Contains(line, want) {
+			t.Errorf("%q lacks %q", line, want)
+		}
+	}
+}
