@@ -134,30 +134,30 @@ type real struct {
 	driver *driver.Driver
 	client *clientv3.Client
 	admin  *clientv3.Client
-	meta   *meta
+	meta   *reopenedEtcd
 }
 
-// meta is the metastore of a process that can lose its session and get another.
-type meta struct {
+// reopenedEtcd is the metastore of a process that can lose its session and get another.
+type reopenedEtcd struct {
 	mu sync.Mutex
 	at *etcd.Store
 }
 
-func (m *meta) now() *etcd.Store {
+func (m *reopenedEtcd) now() *etcd.Store {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.at
 }
 
-func (m *meta) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
+func (m *reopenedEtcd) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	return m.now().Get(ctx, keys)
 }
 
-func (m *meta) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
+func (m *reopenedEtcd) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	return m.now().Scan(ctx, from, end, limit)
 }
 
-func (m *meta) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
+func (m *reopenedEtcd) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
 	return m.now().Txn(ctx, ws)
 }
 
@@ -223,7 +223,7 @@ func newReal(t *testing.T, client *clientv3.Client, endpoints []string, s3 store
 		client = admin
 	}
 	r := &real{t: t, client: client, admin: admin}
-	r.meta = &meta{at: r.open()}
+	r.meta = &reopenedEtcd{at: r.open()}
 	t.Cleanup(func() { _ = r.meta.now().Close(context.Background()) })
 	end, err := store.Connect(s3)
 	if err != nil {

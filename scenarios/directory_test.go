@@ -22,7 +22,7 @@ func TestDirectoriesConform(t *testing.T) {
 		}
 	}
 	log, cluster := slog.New(slog.DiscardHandler), format.Cluster{ID: store.NewID(), Name: "test"}
-	o := driver.Options{Dials: core.SpecDials(), Meta: &meta{}, Stores: map[core.Store]driver.ObjectStore{}, Blobs: blobs{}, Sinks: sinks{}, Log: log}
+	o := driver.Options{Dials: core.SpecDials(), Meta: &reopenedEtcd{}, Stores: map[core.Store]driver.ObjectStore{}, Blobs: blobs{}, Sinks: sinks{}, Log: log}
 	for _, name := range buckets {
 		folder, err := dir.Own(t.Context(), dir.Config{Dir: t.TempDir(), Log: log, OnFailure: func(err error) { t.Error(err) }})
 		must(err)

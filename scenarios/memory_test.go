@@ -41,7 +41,7 @@ func newInMemory(t *testing.T) inMemory {
 	endpoint, err := store.Connect(stores.S3)
 	must(err)
 	t.Cleanup(endpoint.Close)
-	o := driver.Options{Dials: stores.Dials, Meta: &meta{}, Stores: map[core.Store]driver.ObjectStore{}, Blobs: blobs{}, Sinks: sinks{}, Log: slog.New(slog.DiscardHandler)}
+	o := driver.Options{Dials: stores.Dials, Meta: &reopenedEtcd{}, Stores: map[core.Store]driver.ObjectStore{}, Blobs: blobs{}, Sinks: sinks{}, Log: slog.New(slog.DiscardHandler)}
 	for i, name := range buckets {
 		store, err := endpoint.Store(name, store.Bucket{Name: names[i]})
 		must(err)

@@ -13,7 +13,7 @@ import (
 
 	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/meta/etcd"
 	"nova/prod/meta/pebble"
 	"nova/prod/meta/pebble/etcdsocket"
@@ -31,7 +31,7 @@ func openPebble(t *testing.T) *pebble.Database {
 	return db
 }
 
-func openPebbleBySocket(t *testing.T) driver.Database {
+func openPebbleBySocket(t *testing.T) meta.Database {
 	dir, err := os.MkdirTemp("", "socket") // The path of t.TempDir can be too long for a socket.
 	if err != nil {
 		t.Fatal(err)
@@ -52,8 +52,8 @@ func openPebbleBySocket(t *testing.T) driver.Database {
 
 func TestPebbleConforms(t *testing.T) {
 	tier.Processes(t)
-	for name, open := range map[string]func(*testing.T) driver.Database{
-		"direct": func(t *testing.T) driver.Database { return openPebble(t) },
+	for name, open := range map[string]func(*testing.T) meta.Database{
+		"direct": func(t *testing.T) meta.Database { return openPebble(t) },
 		"socket": openPebbleBySocket,
 	} {
 		t.Run(name, func(t *testing.T) {

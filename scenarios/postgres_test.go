@@ -14,7 +14,7 @@ import (
 	"nova/internal/testkit/pgtest"
 	"nova/internal/testkit/tier"
 	"nova/prod/conformance"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/meta/etcd"
 	"nova/prod/meta/postgres"
 )
@@ -22,16 +22,16 @@ import (
 // metastore is a host without buckets.
 type metastore struct {
 	t       *testing.T
-	db      driver.Database
+	db      meta.Database
 	ttl     core.Ms
-	session driver.Session
+	session meta.Session
 	// keepsNamedOnly is set for a store that can read an old revision only if a page has named it.
 	keepsNamedOnly bool
 }
 
 const longTTL = core.Ms(3_600_000)
 
-func newMetastore(t *testing.T, db driver.Database, ttl core.Ms) *metastore {
+func newMetastore(t *testing.T, db meta.Database, ttl core.Ms) *metastore {
 	m := &metastore{t: t, db: db, ttl: ttl}
 	m.begin()
 	t.Cleanup(func() { _ = m.session.Close(context.Background()) })
@@ -84,7 +84,7 @@ func (m *metastore) AbandonSession() {
 func TestPostgresConforms(t *testing.T) {
 	tier.Tools(t)
 	server := pgtest.Start(t)
-	open := func(url, schema string) driver.Database {
+	open := func(url, schema string) meta.Database {
 		db, err := postgres.Open(t.Context(), postgres.Config{URL: url, Schema: schema, Create: true})
 		if err != nil {
 			t.Fatal(err)
@@ -97,7 +97,7 @@ func TestPostgresConforms(t *testing.T) {
 	t.Run("random", func(t *testing.T) {
 		compareAtRandom(t, newMetastore(t, etcd, longTTL), newMetastore(t, direct, longTTL))
 	})
-	for name, db := range map[string]driver.Database{"etcd": etcd, "direct": direct, "pgbouncer": open(server.Bouncer(), "pooled")} {
+	for name, db := range map[string]meta.Database{"etcd": etcd, "direct": direct, "pgbouncer": open(server.Bouncer(), "pooled")} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runMetastoreCases(t, db)
@@ -105,7 +105,7 @@ func TestPostgresConforms(t *testing.T) {
 	}
 }
 
-func runMetastoreCases(t *testing.T, db driver.Database) {
+func runMetastoreCases(t *testing.T, db meta.Database) {
 	for i, c := range conformance.Cases() {
 		kind, _, _ := strings.Cut(c.Name, ":")
 		if !slices.Contains([]string{"get", "scan", "txn", "session"}, kind) {
@@ -156,7 +156,7 @@ func compareAtRandom(t *testing.T, etcd, other *metastore) {
 		both(core.ScanAt(randomKey(r), randomKey(r), 1+r.IntN(8), anyRevision()))
 		both(core.ScanAt(randomKey(r), "", 1+r.IntN(200), anyRevision()))
 		scans := []core.Op{core.Scan(randomKey(r), "", 3), core.Scan(randomKey(r), "s", 1)}
-		pages, err := driver.ScanMany(t.Context(), other.session, scans)
+		pages, err := meta.ScanMany(t.Context(), other.session, scans)
 		if err != nil {
 			t.Fatal(err)
 		}

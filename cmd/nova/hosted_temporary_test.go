@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/retry"
 	"nova/internal/testkit/tier"
-	"nova/internal/wait"
 )
 
 // temporaryAnswer is how a store fails a request that would succeed later.
@@ -91,7 +91,7 @@ func TestASlowStoreIsNotCondemned(t *testing.T) {
 			c.quirk.Store(new(quirk(func(_ http.ResponseWriter, r *http.Request) bool {
 				select {
 				case turn <- struct{}{}:
-					_ = wait.Sleep(r.Context(), each) // The client may be gone.
+					_ = retry.Sleep(r.Context(), each) // The client may be gone.
 					<-turn
 				case <-r.Context().Done():
 				}

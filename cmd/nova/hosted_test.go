@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"nova/cmd/internal/defaults"
-	"nova/cmd/internal/qualify"
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/restore"
+	"nova/internal/retry"
+	"nova/internal/shipped"
 	"nova/internal/testkit/tier"
-	"nova/internal/wait"
 	"nova/prod/client"
+	"nova/prod/conformance"
 	"nova/prod/daemon"
 	"nova/prod/mirror"
 	"nova/prod/server"
@@ -35,7 +35,7 @@ const oneBucket = " --standard-bucket=" + homeBucket + " --express-bucket=" + ho
 
 func (c *simulated) config() daemon.Config {
 	return daemon.Config{
-		Meta: c.metastore(defaults.Prefix).Meta, S3: c.s3, Buckets: [core.Classes][]string{{homeBucket}, {homeBucket}},
+		Meta: c.metastore(shipped.EtcdPrefix).Meta, S3: c.s3, Buckets: [core.Classes][]string{{homeBucket}, {homeBucket}},
 		Dials: c.buckets.Dials, Log: slog.New(slog.DiscardHandler),
 	}
 }
@@ -95,9 +95,9 @@ func (c *simulated) copyToSecond() error {
 func (c *simulated) checkBucket() error {
 	config := c.s3
 	config.SinglePut = true // That spares an object of 6 MiB.
-	report, err := qualify.Check(c.Context(), config, homeBucket)
+	report, err := conformance.Check(c.Context(), config, homeBucket)
 	for _, need := range report.Needs {
-		if need.Result == qualify.Failed || need.Result == qualify.Unknown {
+		if need.Result == conformance.Failed || need.Result == conformance.Unknown {
 			err = errors.Join(err, fmt.Errorf("%s: %s: %s", need.Result, need.Name, need.Cause))
 		}
 	}
@@ -138,7 +138,7 @@ func TestAfterOneStartNoTakeoverOrRecoveryPassesDeletedSlots(t *testing.T) {
 			c.star.restart()
 			defer c.start("auditor").kill()
 			c.add("logs", 3)
-			return wait.Sleep(c.Context(), time.Second)
+			return retry.Sleep(c.Context(), time.Second)
 		})
 		passesFew("a recovery", c.recoverLogs)
 		passesFew("a check of the bucket", c.checkBucket)

@@ -11,8 +11,6 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
-
-	"nova/internal/wait"
 )
 
 // Policy has the limits of one request.
@@ -54,7 +52,7 @@ func (p Policy) Do(ctx context.Context, try Try) (err error) {
 			failures++
 		}
 		pause = min(pause, maxBackoff)
-		if failures >= p.Tries || wait.Sleep(ctx, pause/2+rand.N(pause/2+1)) != nil {
+		if failures >= p.Tries || Sleep(ctx, pause/2+rand.N(pause/2+1)) != nil {
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"nova/internal/retry"
 	"nova/internal/testkit/steptest"
-	"nova/internal/wait"
 	"nova/prod/access/tenant"
 	"nova/prod/s2"
 )
@@ -113,7 +113,7 @@ func (s *tenantSeed) startAppends() {
 			defer cancel()
 			for range tries {
 				refusal, ok := errors.AsType[*LimitError](s.serve(ctx, r))
-				if !ok || wait.Sleep(ctx, min(duration(refusal.RetryIn), longestHold)+backoff) != nil {
+				if !ok || retry.Sleep(ctx, min(duration(refusal.RetryIn), longestHold)+backoff) != nil {
 					return
 				}
 			}
@@ -167,7 +167,7 @@ func (s *tenantSeed) serve(ctx context.Context, r tenantRequest) (err error) {
 			return err
 		}
 		s.Unlock()
-		err = wait.Sleep(ctx, 200*time.Millisecond)
+		err = retry.Sleep(ctx, 200*time.Millisecond)
 		s.Lock()
 		if err != nil {
 			s.tenants.NotStored(m.id, r.batches[i])

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/retry"
 	"nova/internal/streak"
-	"nova/internal/wait"
 	"nova/prod/access/tenant"
 	"nova/prod/s2"
 )
@@ -134,7 +134,7 @@ func (t *Tenants) Pace(ctx context.Context, id tenant.ID, body *tenant.Body) err
 		return nil
 	}
 	defer t.locked(func() { t.accounts.EndWait(id) })
-	return wait.Sleep(ctx, time.Duration(debt)*time.Millisecond)
+	return retry.Sleep(ctx, time.Duration(debt)*time.Millisecond)
 }
 
 // NotStored takes a batch that has failed out of the stored bytes.
@@ -171,7 +171,7 @@ func (t *Tenants) locked(f func()) {
 
 func (t *Tenants) keepMeasuring(life context.Context, measure Measure, log *slog.Logger) {
 	var failures streak.Failures
-	for wait.Sleep(life, time.Second) == nil {
+	for retry.Sleep(life, time.Second) == nil {
 		var due []tenant.ID
 		t.locked(func() { due = t.accounts.Due(t.now()) })
 		for _, id := range due {
@@ -182,7 +182,7 @@ func (t *Tenants) keepMeasuring(life context.Context, measure Measure, log *slog
 			if err == nil {
 				t.locked(func() { t.accounts.Measured(id, bytes, t.now()) })
 			}
-			if wait.Sleep(life, min(restFactor*time.Since(began), longestRest)) != nil {
+			if retry.Sleep(life, min(restFactor*time.Since(began), longestRest)) != nil {
 				return
 			}
 			failures.Log(log, "a tenant's stored bytes cannot be measured, so its limit goes by an estimate", err)

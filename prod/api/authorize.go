@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/access"
 	"nova/prod/api/forward"
 	"nova/prod/s2"
@@ -111,7 +111,7 @@ func (h *handler) withinTrust(r *http.Request, rights Rights) (_ *http.Request, 
 	checked := r.WithContext(ctx) // The tries change their own copy.
 	timer := time.AfterFunc(recheckEvery, func() {
 		trustedUntil, err := h.recheck(checked, []s2.Op{s2.OpRead}, rights.TrustedUntil)
-		_ = wait.Sleep(ctx, time.Until(trustedUntil)+lapseGrace) // It fails if the request has ended.
+		_ = retry.Sleep(ctx, time.Until(trustedUntil)+lapseGrace) // It fails if the request has ended.
 		cancel(lapse{err})
 	})
 	return r.WithContext(ctx), func() { timer.Stop(); cancel(nil) }

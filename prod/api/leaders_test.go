@@ -19,14 +19,14 @@ import (
 	"nova/core"
 	"nova/internal/testkit/memory"
 	"nova/prod/api"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/roster"
 	"nova/prod/s2"
 )
 
 // rosterRows is a metastore that holds only the rows of a roster.
 type rosterRows struct {
-	driver.Database
+	meta.Database
 	rows sync.Map
 }
 
@@ -40,7 +40,7 @@ func (m *rosterRows) Rows(_ context.Context, _ int64, from, end string, _ int) (
 }
 
 type rosterSession struct {
-	driver.Session
+	meta.Session
 	meta *rosterRows
 }
 

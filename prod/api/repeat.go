@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/api/forward"
 	"nova/prod/api/resolve"
 	"nova/prod/s2"
@@ -49,7 +49,7 @@ func (t *tries) await(h *handler, r *http.Request) bool {
 	if forward.IsForwarded(r) || time.Since(t.since)+t.pause > forward.RepeatFor {
 		return false
 	}
-	return wait.Sleep(r.Context(), t.pause) == nil
+	return retry.Sleep(r.Context(), t.pause) == nil
 }
 
 // repeating makes the tries of a request that has one short answer, and whose body has been read.

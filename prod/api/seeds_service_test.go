@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"nova/internal/retry"
 	"nova/internal/testkit/steptest"
-	"nova/internal/wait"
 	"nova/prod/access"
 	"nova/prod/access/tenant"
 	"nova/prod/api"
@@ -59,7 +59,7 @@ func (v seedService) Resolve(ctx context.Context, q api.Request) (api.Stream, *a
 	defer s.Unlock()
 	for time.Now().Before(s.leaderAt) {
 		s.Unlock()
-		err := wait.Sleep(ctx, 100*time.Millisecond)
+		err := retry.Sleep(ctx, 100*time.Millisecond)
 		if s.Lock(); err != nil {
 			return nil, nil, errTestMove
 		}
@@ -159,7 +159,7 @@ func (w *slowWriter) WriteHeader(status int) {
 
 func (w *slowWriter) Write(b []byte) (int, error) {
 	if w.pause > 0 {
-		_ = wait.Sleep(w.ctx, w.pause) // The write reports that the client has left.
+		_ = retry.Sleep(w.ctx, w.pause) // The write reports that the client has left.
 	}
 	return w.ResponseWriter.Write(b)
 }

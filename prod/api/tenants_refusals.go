@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/access"
 	"nova/prod/access/tenant"
 	"nova/prod/api/duplex"
@@ -36,7 +36,7 @@ func (h *handler) hold(r *http.Request, limit *access.LimitError, atLeast time.D
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
 		defer context.AfterFunc(h.Ending, cancel)()
-		_ = wait.Sleep(ctx, left) // The refusal is right at any time.
+		_ = retry.Sleep(ctx, left) // The refusal is right at any time.
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/sizes"
 	"nova/internal/streak"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/meta/leases"
 )
 
@@ -28,8 +28,8 @@ import (
 // left out.
 type Diary struct {
 	auditor string
-	Process string         // as the auditor registers: another name each time
-	meta    driver.Session // its lease outlives the auditor by leases.AuditLogLife
+	Process string       // as the auditor registers: another name each time
+	meta    meta.Session // its lease outlives the auditor by leases.AuditLogLife
 	pause   time.Duration
 	now     func() core.Ms
 	While   core.Ms // how long a failure says that its marker stands, unseen
@@ -74,7 +74,7 @@ type deletedKey struct {
 }
 
 // New begins the diary of an auditor, or goes on with it.
-func New(db driver.Database, dials *core.Dials, now func() core.Ms, auditor string, log *slog.Logger) (*Diary, error) {
+func New(db meta.Database, dials *core.Dials, now func() core.Ms, auditor string, log *slog.Logger) (*Diary, error) {
 	meta, err := db.Session(leases.AuditLogLife, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err

@@ -10,8 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/daemon/internal/scan"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/meta/leases"
 )
 
@@ -111,7 +110,7 @@ func encodePage(v any) string {
 }
 
 // Works reads the first page of every diary.
-func Works(ctx context.Context, meta driver.Database) (all []Work, err error) {
+func Works(ctx context.Context, meta meta.Database) (all []Work, err error) {
 	err = diaries(ctx, meta, func(_ string, page int, val string) {
 		if page == 0 {
 			if w, err := leases.DecodePage[Work](val); err == nil {
@@ -125,7 +124,7 @@ func Works(ctx context.Context, meta driver.Database) (all []Work, err error) {
 // Deleted lists what auditors have deleted since a time, the newest first, as far as their
 // diaries reach. Begins is when the oldest entry that still stands was written, whatever it is
 // about; 0: there is none.
-func Deleted(ctx context.Context, meta driver.Database, since core.Ms) (all []Deletions, begins core.Ms, err error) {
+func Deleted(ctx context.Context, meta meta.Database, since core.Ms) (all []Deletions, begins core.Ms, err error) {
 	err = diaries(ctx, meta, func(auditor string, page int, val string) {
 		if page == 0 {
 			return
@@ -148,9 +147,9 @@ func Deleted(ctx context.Context, meta driver.Database, since core.Ms) (all []De
 	return all, begins, err
 }
 
-func diaries(ctx context.Context, meta driver.Database, f func(auditor string, page int, val string)) error {
+func diaries(ctx context.Context, db meta.Database, f func(auditor string, page int, val string)) error {
 	from, end := keys.DiariesRange()
-	_, err := scan.Rows(ctx, meta, 0, from, end, func(r core.Row) error {
+	_, err := meta.ScanRows(ctx, db, 0, from, end, func(r core.Row) error {
 		if auditor, page, err := keys.ParseDiary(r.Key); err == nil {
 			f(auditor, page, r.Val)
 		}

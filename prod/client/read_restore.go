@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"nova/internal/human"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/s2"
 )
 
@@ -121,8 +121,8 @@ func (r *reader) passLast(ctx context.Context, failure error) error {
 	case !r.follows():
 		return errEnough
 	}
-	r.heard++                                                        // The follower lacks nothing, so this wait uses up no patience.
-	_ = wait.Sleep(ctx, min(pollTailEvery, time.Until(r.waitUntil))) // The next session meets the same end of its context.
+	r.heard++                                                         // The follower lacks nothing, so this wait uses up no patience.
+	_ = retry.Sleep(ctx, min(pollTailEvery, time.Until(r.waitUntil))) // The next session meets the same end of its context.
 	return errAskAgain
 }
 

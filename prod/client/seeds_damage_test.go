@@ -107,7 +107,7 @@ func (r *modelRun) noteAnswer(id, generation, star string, err error) {
 		if r.retries[key].failures > 1 { // The first request of this read has counted as one.
 			r.progressed = time.Now()
 		}
-		r.retries[key] = retry{excuses: time.Now()}
+		r.retries[key] = retried{excuses: time.Now()}
 	}
 	if failed, ok := r.retries[key]; ok && err != nil && !errors.As(err, new(harmless)) {
 		failed.excuses = latest(failed.excuses, failed.at)

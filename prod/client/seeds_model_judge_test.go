@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"nova/internal/retry"
 	"nova/internal/testkit/memfs"
 	"nova/internal/testkit/steptest"
-	"nova/internal/wait"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -30,7 +30,7 @@ type modelRun struct {
 
 	passed        progress
 	listed        map[string]uint64   // the last tails, by id
-	retries       map[string]retry    // by id and generation
+	retries       map[string]retried  // by id and generation
 	followUps     map[string]followUp // by id
 	room, handled int                 // records: at most between two flushes, and since the last
 	handledAt     time.Time           // the first of those
@@ -41,8 +41,8 @@ type modelRun struct {
 	err                                         error
 }
 
-// retry says when a stream is read again.
-type retry struct {
+// retried says when a stream is read again.
+type retried struct {
 	failures int
 	at       time.Time
 	excuses  time.Time // a delay until then. A failure of a record that the worker does not need excuses none
@@ -61,8 +61,8 @@ func (s *modelSeed) restart(follows bool, prefix string) {
 	var running sync.WaitGroup
 	s.stop = func() { cancel(); running.Wait() }
 	running.Go(func() {
-		for pause := time.Duration(0); wait.Sleep(ctx, pause) == nil; pause = 7 * time.Second {
-			r := &modelRun{modelSeed: s, patience: patience, room: room, listed: map[string]uint64{}, retries: map[string]retry{}}
+		for pause := time.Duration(0); retry.Sleep(ctx, pause) == nil; pause = 7 * time.Second {
+			r := &modelRun{modelSeed: s, patience: patience, room: room, listed: map[string]uint64{}, retries: map[string]retried{}}
 			r.followUps = map[string]followUp{}
 			r.Worker = client.Worker{
 				Basin: basin, Prefix: prefix, Positions: "/nova-positions", Follow: follows,
@@ -118,7 +118,7 @@ func (r *modelRun) noteRead(key string, err error) {
 		r.coverage.Event(r.Case, "a failed stream is read again", last.failures > 0)
 		if last.failures > 0 {
 			r.progressed = time.Now()
-			r.retries[key] = retry{excuses: time.Now()}
+			r.retries[key] = retried{excuses: time.Now()}
 		}
 		return
 	case s2.HasCode(err, hanging):
@@ -129,7 +129,7 @@ func (r *modelRun) noteRead(key string, err error) {
 	case isStarsFailure(err):
 		longest = 20 * time.Second
 	}
-	next := retry{failures: last.failures + 1, at: time.Now().Add(min(2*time.Second<<min(last.failures, 10), longest)), excuses: last.excuses}
+	next := retried{failures: last.failures + 1, at: time.Now().Add(min(2*time.Second<<min(last.failures, 10), longest)), excuses: last.excuses}
 	if !errors.As(err, new(harmless)) {
 		next.excuses = next.at
 	}
@@ -258,7 +258,7 @@ func (r *modelRun) report(n client.Notice) {
 		delete(r.passed, n.ID)
 		r.deletionAt = time.Now()
 		// A restore may bring the stream back. The worker then knows nothing of its failures.
-		maps.DeleteFunc(r.retries, func(key string, _ retry) bool { return strings.HasPrefix(key, n.ID+" ") })
+		maps.DeleteFunc(r.retries, func(key string, _ retried) bool { return strings.HasPrefix(key, n.ID+" ") })
 	case client.Unlisted:
 		r.unlisted[n.ID] = true
 	case client.ReadFailed, client.ListFailed, client.NoStreams:

@@ -16,9 +16,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"nova/internal/retry"
 	"nova/internal/testkit/memfs"
 	"nova/internal/testkit/steptest"
-	"nova/internal/wait"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -262,7 +262,7 @@ func (s *modelSeed) currentRun() (r *modelRun) {
 // RoundTrip answers as the servers would.
 func (r *modelRun) RoundTrip(request *http.Request) (*http.Response, error) {
 	r.Trace(request.URL.Path)
-	if err := wait.Sleep(request.Context(), r.latency); err != nil {
+	if err := retry.Sleep(request.Context(), r.latency); err != nil {
 		return nil, err
 	}
 	media, answer := s2.Protobuf, r.read
@@ -324,7 +324,7 @@ func (r *modelRun) list(request *http.Request) ([]byte, error) {
 		}
 		if v.listed == uint64(len(r.passed[v.ID])) && v.beginsWith(r.passed[v.ID]) { // The list confirms the position, so no read is repeated.
 			key := fmt.Sprint(v.ID, " ", r.generation)
-			r.retries[key] = retry{excuses: r.retries[key].excuses}
+			r.retries[key] = retried{excuses: r.retries[key].excuses}
 		}
 		r.listedIn[idInGeneration{v.ID, r.generation}] = true
 		page.Streams, r.listed[v.ID] = append(page.Streams, v.StreamTail), v.listed

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"nova/internal/retry"
 	"nova/internal/testkit/steptest"
 	"nova/internal/via"
-	"nova/internal/wait"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -111,7 +111,7 @@ func (s *oneStream) wake() {
 
 // attempt gives an effect the next fate.
 func (s *oneStream) attempt(ctx context.Context, effect func() ([]byte, error)) (body []byte, err error) {
-	if err = wait.Sleep(ctx, s.latency); err != nil {
+	if err = retry.Sleep(ctx, s.latency); err != nil {
 		return nil, err
 	}
 	next := succeeds

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/s2"
 )
 
@@ -59,7 +59,7 @@ func (w *Writer) session(r *request) (stalled bool, err error) {
 	})
 	upload := func() {
 		w.upload(up)
-		for wait.Sleep(ctx, endWithin) == nil {
+		for retry.Sleep(ctx, endWithin) == nil {
 			if w.isIdle() { // The server may be frozen, and awaitSilence watches only batches.
 				cancel(errNoEnd)
 			}
@@ -150,7 +150,7 @@ func (w *Writer) awaitSilence(ctx context.Context, limit time.Duration) bool {
 			left -= time.Since(w.heard)
 		}
 		w.mu.Unlock()
-		if left <= 0 || wait.Sleep(ctx, left) != nil {
+		if left <= 0 || retry.Sleep(ctx, left) != nil {
 			return ctx.Err() == nil
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 	"nova/internal/human"
 	"nova/internal/positions"
+	"nova/internal/retry"
 	"nova/internal/sizes"
-	"nova/internal/wait"
 	"nova/prod/s2"
 )
 
@@ -138,7 +138,7 @@ func (r *work) run(ctx context.Context) error {
 		if err := r.save(); err != nil {
 			return err
 		}
-		if wait.Sleep(ctx, time.Until(nextList)) != nil {
+		if retry.Sleep(ctx, time.Until(nextList)) != nil {
 			return ctx.Err()
 		}
 	}

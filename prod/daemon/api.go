@@ -11,8 +11,8 @@ import (
 	"nova/core/serve"
 	"nova/prod/admin/verify"
 	"nova/prod/auditlog"
-	"nova/prod/daemon/internal/scan"
 	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/s2"
 	"nova/prod/star/ingest"
 	"nova/prod/star/records"
@@ -97,12 +97,12 @@ func Bodies(bodies ...[]byte) Batch {
 // their keys, and returns the revision. An empty end stands for the last row of the cluster.
 // Rows is for people who look at a live metastore, not for a path that must be quick.
 func (c *Cluster) Rows(ctx context.Context, rev int64, from, end string, f func(core.Row) error) (int64, error) {
-	return scan.Rows(ctx, c.meta, rev, from, end, f)
+	return meta.ScanRows(ctx, c.meta, rev, from, end, f)
 }
 
 // FirstRows returns the first rows in [from, end), up to a limit, and whether there are more.
 func (c *Cluster) FirstRows(ctx context.Context, from, end string, limit int) (core.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, scan.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, meta.ScanTimeout)
 	defer cancel()
 	return c.meta.Rows(ctx, 0, from, end, limit)
 }

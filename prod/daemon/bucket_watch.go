@@ -7,7 +7,6 @@ import (
 
 	"nova/core"
 	"nova/internal/retry"
-	"nova/internal/wait"
 	"nova/prod/store"
 )
 
@@ -32,7 +31,7 @@ func (c *Cluster) watchBucket(ctx context.Context, name core.Store) {
 	for labelled, untilRecheck := false, recheckEvery; !c.isRetired(name); {
 		c.reportBucket(s.Bucket(), s.Verdict(), unfit)
 		labelled = labelled || c.labelFolder(ctx, s)
-		if wait.Sleep(ctx, settingsEvery) != nil {
+		if retry.Sleep(ctx, settingsEvery) != nil {
 			return
 		}
 		readSettings(ctx, s)
@@ -76,7 +75,7 @@ func (c *Cluster) recheck(ctx context.Context, s *store.Store) error {
 	if err := once(); !errors.Is(err, store.ErrAbility) {
 		return err
 	}
-	if err := wait.Sleep(ctx, confirmAfter); err != nil {
+	if err := retry.Sleep(ctx, confirmAfter); err != nil {
 		return err
 	}
 	return once()

@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/driver"
 	"nova/prod/gate"
+	"nova/prod/meta"
 )
 
 // dateTolerance is how exactly a store's clock can be read off the dates of its answers, which are
@@ -20,7 +21,7 @@ const dateTolerance = core.Ms(1500)
 // measured by the clock of the process. So while that clock and the stores' clocks disagree by
 // more than the allowed skew, nothing is deleted, and no date is written by which something
 // will be deleted later: a watermark, a second look, the end of a grace (G11, C7).
-func (c *Cluster) guardedByClock(meta driver.Metastore) (map[core.Store]driver.ObjectStore, driver.Metastore) {
+func (c *Cluster) guardedByClock(meta meta.Metastore) (map[core.Store]driver.ObjectStore, meta.Metastore) {
 	h := newClockGuard(c)
 	all := make(map[core.Store]driver.ObjectStore, len(c.objects))
 	for name, s := range c.objects {
@@ -113,7 +114,7 @@ func (s *guardedStore) Delete(ctx context.Context, keys []string) ([]core.Reply,
 // guardedMetastore is a metastore to which no transaction is sent while the clocks disagree. Reads
 // go on.
 type guardedMetastore struct {
-	driver.Metastore
+	meta.Metastore
 	*clockGuard
 }
 
@@ -136,7 +137,7 @@ func (c *Cluster) whileClockIsAsUnproven(ctx context.Context, unproven *core.Unp
 	*unproven = was
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		for wait.Sleep(ctx, 10*time.Second) == nil {
+		for retry.Sleep(ctx, 10*time.Second) == nil {
 			if c.s3.Disk().Unproven != was {
 				cancel(gate.ErrReconnected)
 			}

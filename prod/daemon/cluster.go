@@ -19,11 +19,11 @@ import (
 	"nova/core/keys"
 	"nova/internal/reload"
 	"nova/internal/remedy"
-	"nova/prod/daemon/internal/scan"
 	"nova/prod/driver"
 	"nova/prod/gate"
 	"nova/prod/internal/inuse"
 	"nova/prod/journal"
+	"nova/prod/meta"
 	"nova/prod/pressure"
 	"nova/prod/store"
 	"nova/prod/usage"
@@ -32,7 +32,7 @@ import (
 // Config says which cluster a process belongs to.
 type Config struct {
 	// Meta holds the cluster's rows; see etcd.Database.
-	Meta driver.Database
+	Meta meta.Database
 	// S3 is the endpoint that serves all buckets.
 	S3 store.Config
 	// Buckets are the S3 buckets of each class. The first of a class is the home
@@ -56,7 +56,7 @@ type Config struct {
 	// MostWaitingRows begins a round of rewrites in such a metastore; 0: only the quota does.
 	MostWaitingRows int64
 	// MetastoreDisk measures the disk of such a metastore, unless the reserve of S3.Backend covers that; may be nil.
-	MetastoreDisk func() driver.MetastoreDisk
+	MetastoreDisk func() meta.Disk
 	// Heap returns core.Space.Heap, which counts only with EmbedsMetastore; may be nil.
 	Heap func() int64
 	// Clock is the clock of the process's stars, auditors and sessions; nil is WallClock.
@@ -103,7 +103,7 @@ type Cluster struct {
 
 	identity format.Membership // as it was read at the start
 	clock    func() core.Ms    // nil is WallClock
-	meta     driver.Database
+	meta     meta.Database
 	s3       *store.Endpoint
 	caches   []*store.Endpoint
 	objects  map[core.Store]driver.ObjectStore
@@ -205,10 +205,10 @@ func newCluster(c *Config) (*Cluster, error) {
 // OpenMetastore opens a cluster without its stores, for those who only look at what the
 // metastore knows. It reads two rows, and writes nothing. The dials that processes agree on are those of the
 // cluster.
-func OpenMetastore(ctx context.Context, meta driver.Database, dials core.Dials, log *slog.Logger) (*Cluster, error) {
-	cl := &Cluster{Dials: dials, Log: log, meta: meta}
+func OpenMetastore(ctx context.Context, db meta.Database, dials core.Dials, log *slog.Logger) (*Cluster, error) {
+	cl := &Cluster{Dials: dials, Log: log, meta: db}
 	cl.life, cl.end = context.WithCancel(context.Background())
-	ctx, cancel := context.WithTimeoutCause(ctx, scan.Timeout, scan.ErrTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, meta.ScanTimeout, meta.ErrScanTimeout)
 	defer cancel()
 	session, err := cl.metastore()
 	if err == nil {
@@ -286,7 +286,7 @@ func (c *Cluster) connect(ctx context.Context, from *Config) error {
 }
 
 // readGeneration reads the cluster's generation, or begins with 1.
-func (c *Cluster) readGeneration(ctx context.Context, m driver.Session) (uint32, error) {
+func (c *Cluster) readGeneration(ctx context.Context, m meta.Session) (uint32, error) {
 	for {
 		rows, err := m.Get(ctx, []string{keys.GenerationKey})
 		switch {
@@ -327,7 +327,7 @@ func (c *Cluster) Close() {
 }
 
 // metastore is a metastore with a session of its own. It sends nothing yet.
-func (c *Cluster) metastore() (driver.Session, error) {
+func (c *Cluster) metastore() (meta.Session, error) {
 	return c.checkedMeta().Session(c.Dials.SessionTTL, c.Log)
 }
 
@@ -340,7 +340,7 @@ func processName(id string) string {
 // and the environment of its machines.
 type host struct {
 	env    core.Env
-	meta   driver.Session
+	meta   meta.Session
 	driver *driver.Driver
 	tally  *Tally
 }

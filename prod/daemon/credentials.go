@@ -7,7 +7,7 @@ import (
 
 	"nova/core"
 	"nova/internal/reload"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/driver"
 	"nova/prod/usage"
 )
@@ -34,7 +34,7 @@ func (c *Cluster) watchDatabase() {
 		return
 	}
 	c.WatchFile("postgres", func(ctx context.Context, report func(error)) {
-		for wait.Sleep(ctx, time.Second) == nil {
+		for retry.Sleep(ctx, time.Second) == nil {
 			problem := db.StartProblem()
 			if problem != nil {
 				problem = reload.Problem(problem.Error())

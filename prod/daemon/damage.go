@@ -16,7 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/driver"
 )
 
@@ -243,7 +243,7 @@ func (s *Session) awaitGiveUp(ctx context.Context, key string, since core.Ms) er
 		if damage, _ := format.DecodeDamagedRecords(row.Val); err == nil && (!damage.Accepted || damage.Since != since) {
 			return nil
 		}
-		if wait.Sleep(ctx, time.Duration(s.c.Dials.PollEvery)*time.Millisecond/2) != nil {
+		if retry.Sleep(ctx, time.Duration(s.c.Dials.PollEvery)*time.Millisecond/2) != nil {
 			return fmt.Errorf("%w: the loss is accepted, and no auditor has given the records up yet: does one run? %w", ErrUndecided, errors.Join(err, ctx.Err()))
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/internal/inuse"
 )
 
@@ -21,7 +21,7 @@ func (s *Session) Keep(stream uint64) (release func()) {
 // pollEmptyHints wakes the star's machine while hints of delete-on-empty exist, until the star ends.
 func (s *Star) pollEmptyHints(kept *inuse.Streams) {
 	from, end := keys.EmptyHintsRange()
-	for wait.Sleep(s.ctx, time.Duration(s.host.env.Dials.PollEvery)*time.Millisecond) == nil {
+	for retry.Sleep(s.ctx, time.Duration(s.host.env.Dials.PollEvery)*time.Millisecond) == nil {
 		if hints := s.host.driver.Do(s.ctx, core.Scan(from, end, 1)); len(hints.Rows) > 0 {
 			_ = s.queue.Push(s.ctx, serve.Request{Verb: serve.VerbExpire, InUse: kept.Sorted()}.Encode()) // It fails only as the star ends.
 		}

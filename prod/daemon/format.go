@@ -9,8 +9,8 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/format0"
-	"nova/internal/wait"
-	"nova/prod/driver"
+	"nova/internal/retry"
+	"nova/prod/meta"
 )
 
 var (
@@ -23,7 +23,7 @@ var (
 )
 
 // checkNotFormat0 refuses a cluster with streams in format 0, which would seem not to exist.
-func checkNotFormat0(ctx context.Context, meta driver.Metastore) error {
+func checkNotFormat0(ctx context.Context, meta meta.Metastore) error {
 	rows, err := meta.Get(ctx, []string{format0.CounterKey})
 	if err != nil {
 		return fmt.Errorf("read from the metastore which format the cluster has: %w", failedRead{err})
@@ -58,7 +58,7 @@ func (c *Cluster) ReadMembership(ctx context.Context) (format.Membership, core.V
 func (c *Cluster) WatchFormat() error {
 	every := time.Duration(c.Dials.SessionTTL) * time.Millisecond
 	for {
-		if wait.Sleep(c.life, every) != nil {
+		if retry.Sleep(c.life, every) != nil {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(c.life, every)

@@ -11,9 +11,9 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/remedy"
-	"nova/internal/wait"
-	"nova/prod/driver"
+	"nova/internal/retry"
 	"nova/prod/gate"
+	"nova/prod/meta"
 )
 
 // Errors of Open and Init, and of a star or an auditor that has ended because of its etcd.
@@ -67,7 +67,7 @@ func (c *Cluster) awaitFirstCheck(ctx context.Context) error {
 }
 
 // checkedMeta is the database for whoever writes.
-func (c *Cluster) checkedMeta() driver.Database {
+func (c *Cluster) checkedMeta() meta.Database {
 	if c.gate == nil {
 		return c.meta
 	}
@@ -101,7 +101,7 @@ func (c *Cluster) OnEachConnection(do func(context.Context) error) {
 				if checked, err := c.gate.Admit(connected); err == nil && do(checked) == nil {
 					break
 				}
-				_ = wait.Sleep(connected, AnswerEvery(&c.Dials)) // The loop sees its end.
+				_ = retry.Sleep(connected, AnswerEvery(&c.Dials)) // The loop sees its end.
 			}
 			<-connected.Done()
 			cause = context.Cause(connected)

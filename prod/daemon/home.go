@@ -11,7 +11,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/driver"
 )
 
@@ -62,7 +62,7 @@ func (c *Cluster) isRetired(s core.Store) bool {
 // watchRetirements reads the cluster's row now and then, until the cluster is closed. Until a process
 // knows that a store is retired, it treats the store as before.
 func (c *Cluster) watchRetirements(every time.Duration) {
-	for wait.Sleep(c.life, every) == nil {
+	for retry.Sleep(c.life, every) == nil {
 		ctx, cancel := context.WithTimeout(c.life, outageWithin)
 		r, err := c.checkedMeta().Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
 		cancel()

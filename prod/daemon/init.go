@@ -16,7 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/remedy"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
@@ -142,7 +142,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 
 // readMembership reads the row that says which cluster this is. If there is none, the id is
 // empty.
-func readMembership(ctx context.Context, meta driver.Session) (m format.Membership, at core.Version, err error) {
+func readMembership(ctx context.Context, meta meta.Session) (m format.Membership, at core.Version, err error) {
 	rows, err := meta.Get(ctx, []string{keys.ClusterKey, keys.RestoringKey})
 	if err != nil {
 		return m, at, fmt.Errorf("read from the metastore which cluster this is: %w", failedRead{err})

@@ -6,7 +6,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/format"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // open opens the cluster as if its row said m instead of old. Open, which follows an Init, probes the stores.
@@ -30,7 +30,7 @@ func (i *initialization) open(ctx context.Context, old, m format.Membership) (*C
 
 // commit replaces the cluster's row. A cluster that has stores may have a past, so its etcd is
 // checked first, and the change is logged.
-func (i *initialization) commit(ctx context.Context, meta driver.Session, old, next format.Membership, writes []core.Write) (core.Reply, error) {
+func (i *initialization) commit(ctx context.Context, meta meta.Session, old, next format.Membership, writes []core.Write) (core.Reply, error) {
 	if len(old.Stores) == 0 {
 		return meta.Txn(ctx, writes)
 	}

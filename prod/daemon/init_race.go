@@ -11,8 +11,8 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/wait"
-	"nova/prod/driver"
+	"nova/internal/retry"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
@@ -33,7 +33,7 @@ func (i *initialization) checkAlone(ctx context.Context, s *store.Store, own for
 		if slices.ContainsFunc(all, func(c format.Cluster) bool { return c.ID < own.ID }) {
 			break
 		}
-		_ = wait.Sleep(ctx, rivalPause)
+		_ = retry.Sleep(ctx, rivalPause)
 	}
 	return i.checkUnused(ctx, s, own)
 }
@@ -41,7 +41,7 @@ func (i *initialization) checkAlone(ctx context.Context, s *store.Store, own for
 // withdraw removes a cluster whose row names no bucket yet. The row goes first, so that no other
 // Init on this etcd finishes the cluster. If a bucket has more of the cluster than its one object,
 // the row is from an old snapshot, and nothing is removed.
-func (i *initialization) withdraw(ctx context.Context, meta driver.Session, own format.Membership, row core.Version) error {
+func (i *initialization) withdraw(ctx context.Context, meta meta.Session, own format.Membership, row core.Version) error {
 	var stores []*store.Store
 	for _, b := range i.buckets() {
 		s, err := i.endpoint.Store(core.Store(b.Name), b)

@@ -16,7 +16,7 @@ import (
 	"nova/internal/remedy"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
@@ -46,7 +46,7 @@ func testABucketBelongsToItsCluster(t *testing.T) {
 			stores.S3Handler.ServeHTTP(w, r)
 		}
 	}))
-	clusterAt := func(meta driver.Database, standard, express string) Config {
+	clusterAt := func(meta meta.Database, standard, express string) Config {
 		c := configOf(t, stores)
 		c.Meta, c.S3.URL, c.Buckets = meta, url, [core.Classes][]string{{standard}, {express}}
 		return c
@@ -113,17 +113,17 @@ func (d *dying) cut(mutates bool) (happens, answered bool) {
 }
 
 type dyingDatabase struct {
-	driver.Database
+	meta.Database
 	*dying
 }
 
-func (d dyingDatabase) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
+func (d dyingDatabase) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {
 	s, err := d.Database.Session(ttl, log)
 	return dyingSession{s, d.dying}, err
 }
 
 type dyingSession struct {
-	driver.Session
+	meta.Session
 	*dying
 }
 

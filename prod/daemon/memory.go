@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"nova/prod/budget"
-	"nova/prod/internal/waits"
 )
 
 // Memory is the bytes that a process may hold for its clients. Each thing that clients do has
@@ -32,7 +31,7 @@ type Memory struct {
 	// Sessions has append sessions and bodies of lines, for as long as they are open.
 	Sessions *budget.Pool
 
-	meters *waits.Meters
+	meters *budget.Meters
 }
 
 // ProcessMemory is the memory of a process that was given no other bound.
@@ -43,14 +42,14 @@ const ProcessMemory = 512 << 20
 // rest.
 func NewMemory(process int64) *Memory {
 	part := process / 16
-	meters := &waits.Meters{}
-	pool := func(r waits.Resource, size int64) *budget.Pool {
+	meters := &budget.Meters{}
+	pool := func(r budget.Resource, size int64) *budget.Pool {
 		return budget.New(budget.Options{Size: size, Meter: meters.Of(r)})
 	}
 	m := &Memory{
-		Requests: pool(waits.Appends, part), ForwardedRequests: pool(waits.Appends, part/2),
-		Bodies: pool(waits.Uploads, 2*part), ForwardedBodies: pool(waits.Uploads, part/4),
-		Answers: pool(waits.Answers, part), Reads: pool(waits.Reads, 2*part),
+		Requests: pool(budget.Appends, part), ForwardedRequests: pool(budget.Appends, part/2),
+		Bodies: pool(budget.Uploads, 2*part), ForwardedBodies: pool(budget.Uploads, part/4),
+		Answers: pool(budget.Answers, part), Reads: pool(budget.Reads, 2*part),
 		Recent: part, Batches: part, ReadCache: part, Process: process, meters: meters,
 	}
 	m.AllowSessions(process)
@@ -62,8 +61,8 @@ const idleSession = time.Minute
 
 // AllowSessions sizes Sessions for a process of so many bytes: 4,096 sessions for each GiB.
 func (m *Memory) AllowSessions(process int64) {
-	m.Sessions = budget.New(budget.Options{Size: process / 16, Patience: idleSession, Meter: m.meters.Of(waits.Sessions)})
+	m.Sessions = budget.New(budget.Options{Size: process / 16, Patience: idleSession, Meter: m.meters.Of(budget.Sessions)})
 }
 
 // ConnectionMeter counts the clients that are refused at the limit on connections.
-func (m *Memory) ConnectionMeter() *budget.Meter { return m.meters.Of(waits.Connections) }
+func (m *Memory) ConnectionMeter() *budget.Meter { return m.meters.Of(budget.Connections) }

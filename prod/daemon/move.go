@@ -10,8 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	copies "nova/core/mirror"
-	"nova/prod/daemon/internal/scan"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/mirror"
 	"nova/prod/store"
 )
@@ -98,13 +97,13 @@ func (c *Cluster) readProgress(ctx context.Context) (copies.Progress, error) {
 
 // ReadProgress returns the zero value for a metastore that does not hold the cluster. It goes by the stamp and the
 // beginnings of chains: a row is logged once its copy for the log is gone.
-func ReadProgress(ctx context.Context, meta driver.Database, of format.Cluster) (p copies.Progress, err error) {
+func ReadProgress(ctx context.Context, db meta.Database, of format.Cluster) (p copies.Progress, err error) {
 	var rev int64
 	var m format.Membership
 	unlogged := map[string]bool{}
 	chains, _ := keys.ChainsRange()
 	for _, prefix := range []string{keys.TermKey, keys.ClusterKey, keys.GenerationKey, keys.StampKey, chains} { // The first includes the copies.
-		rev, err = scan.Rows(ctx, meta, rev, prefix, keys.PrefixEnd(prefix), func(row core.Row) error {
+		rev, err = meta.ScanRows(ctx, db, rev, prefix, keys.PrefixEnd(prefix), func(row core.Row) error {
 			switch _, _, part, _ := keys.ParseChain(row.Key); {
 			case row.Key == keys.TermKey:
 				term, _ := format.DecodeTerm(row.Val) // The start refuses each of these rows if it is damaged.

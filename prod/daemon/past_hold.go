@@ -13,7 +13,7 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // Hold says how a Past is kept beyond the undo window.
@@ -53,7 +53,7 @@ func startHold(c *Cluster, options Hold) *pastHold {
 	var renewing sync.WaitGroup
 	h := &pastHold{Hold: options, c: c, turn: make(chan struct{}, 1), stop: func() { cancel(); renewing.Wait() }}
 	renewing.Go(func() {
-		for h.For > 0 && wait.Sleep(ctx, h.For/renewals) == nil {
+		for h.For > 0 && retry.Sleep(ctx, h.For/renewals) == nil {
 			_, _ = h.take(ctx, keys.Backup{}) // The next renewal is in time too.
 		}
 	})
@@ -90,7 +90,7 @@ func (h *pastHold) take(ctx context.Context, b keys.Backup) (v core.Verdict, err
 	}
 	hold := keys.Hold{Owner: h.owner(), Backup: h.backup}
 	for try := range holdTries {
-		if err = wait.Sleep(ctx, time.Duration(try)*time.Duration(h.c.Dials.BackoffFirst)*time.Millisecond); err != nil {
+		if err = retry.Sleep(ctx, time.Duration(try)*time.Duration(h.c.Dials.BackoffFirst)*time.Millisecond); err != nil {
 			return core.Again, err
 		}
 		if h.For > 0 {

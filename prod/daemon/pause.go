@@ -10,7 +10,7 @@ import (
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon/internal/scan"
+	"nova/prod/meta"
 )
 
 // Pause is one queue that auditors leave alone for a while.
@@ -59,8 +59,8 @@ func (c *Cluster) ResumeDuties(ctx context.Context, queues ...keys.Queue) error 
 
 // write sends a transaction that may be sent again, until its answer is definite.
 func (c *Cluster) write(ctx context.Context, what string, send func(context.Context, []core.Write) (core.Reply, error), ws []core.Write) error {
-	for range scan.Tries {
-		within, cancel := context.WithTimeout(ctx, scan.Timeout)
+	for range meta.ScanTries {
+		within, cancel := context.WithTimeout(ctx, meta.ScanTimeout)
 		r, err := send(within, ws)
 		cancel()
 		switch {
@@ -74,7 +74,7 @@ func (c *Cluster) write(ctx context.Context, what string, send func(context.Cont
 			return fmt.Errorf("%s: %s: %w", what, r.Outcome, err)
 		}
 	}
-	return fmt.Errorf("%s: %w: %w", what, ErrUndecided, scan.ErrTimeout)
+	return fmt.Errorf("%s: %w: %w", what, ErrUndecided, meta.ErrScanTimeout)
 }
 
 // Pauses lists the queues that are paused.

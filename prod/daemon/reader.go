@@ -11,10 +11,10 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/internal/retry"
 	"nova/internal/sizes"
-	"nova/internal/wait"
 	"nova/prod/budget"
-	"nova/prod/daemon/internal/scan"
+	"nova/prod/meta"
 	"nova/prod/star/ingest"
 	"nova/prod/star/readahead"
 	"nova/prod/star/records"
@@ -91,7 +91,7 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 		next = at
 		switch r := Reason(err); {
 		case err == nil || r == serve.Expired: // a new plan
-		case r == serve.Undecided && tries < scan.Tries:
+		case r == serve.Undecided && tries < meta.ScanTries:
 			s.Pause(ctx)
 		default:
 			return next, fmt.Errorf("read stream %d: %w", id, err)
@@ -178,7 +178,7 @@ func (s *Session) readEvicted(ctx context.Context, extents []serve.Extent, from,
 
 // Pause is the pause before something that was not answered is tried again.
 func (s *Session) Pause(ctx context.Context) {
-	_ = wait.Sleep(ctx, time.Duration(s.c.Dials.BackoffFirst)*time.Millisecond) // The next try notices the end of ctx.
+	_ = retry.Sleep(ctx, time.Duration(s.c.Dials.BackoffFirst)*time.Millisecond) // The next try notices the end of ctx.
 }
 
 // planRead plans a read.

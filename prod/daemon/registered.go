@@ -7,8 +7,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/wait"
-	"nova/prod/driver"
+	"nova/internal/retry"
+	"nova/prod/meta"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 
 // AwaitStopped fails if a star or an auditor stays registered. The registration of one that was killed is given time
 // to expire.
-func AwaitStopped(ctx context.Context, meta driver.Database, d *core.Dials) error {
+func AwaitStopped(ctx context.Context, meta meta.Database, d *core.Dials) error {
 	deadline := time.Now().Add(time.Duration(d.SessionTTL)*time.Millisecond + leaseSlack)
 	for {
 		found, err := registered(ctx, meta)
@@ -32,14 +32,14 @@ func AwaitStopped(ctx context.Context, meta driver.Database, d *core.Dials) erro
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%q are running: stop them first", found)
 		}
-		if err := wait.Sleep(ctx, 200*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 200*time.Millisecond); err != nil {
 			return err
 		}
 	}
 }
 
 // registered names the stars and auditors that run.
-func registered(ctx context.Context, meta driver.Database) (found []string, _ error) {
+func registered(ctx context.Context, meta meta.Database) (found []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, stepWithin)
 	defer cancel()
 	for _, rows := range []func() (from, end string){keys.StarsRange, keys.AuditorsRange} {

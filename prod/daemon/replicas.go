@@ -14,7 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/serve"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 const (
@@ -67,7 +67,7 @@ func (r *replication) keep() {
 	r.c.replications.add(r)
 	defer r.c.replications.remove(r)
 	r.trials = map[core.Store]*storeTrial{}
-	for short := false; wait.Sleep(r.star.ctx, rejoinEvery) == nil; {
+	for short := false; retry.Sleep(r.star.ctx, rejoinEvery) == nil; {
 		chain := r.chain.Load()
 		if chain == nil {
 			continue

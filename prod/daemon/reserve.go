@@ -6,7 +6,7 @@ import (
 
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // reservingBackend is an store.Backend that keeps room for the rewrite of its slots; see dir.Store.
@@ -18,7 +18,7 @@ type reservingBackend interface {
 func (c *Cluster) followRewrites(disk reservingBackend) {
 	for {
 		disk.ReleaseRewritten(c.identity.ID, c.firstAwaiting)
-		if wait.Sleep(c.life, time.Duration(c.Dials.PollEvery)*time.Millisecond) != nil {
+		if retry.Sleep(c.life, time.Duration(c.Dials.PollEvery)*time.Millisecond) != nil {
 			return
 		}
 	}

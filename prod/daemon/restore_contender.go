@@ -13,7 +13,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/gate"
 	"nova/prod/start"
 )
@@ -100,7 +100,7 @@ func (n *Contender) keepAnswering(ctx context.Context) {
 	}
 	n.searched.Store(true)
 	for ; err != nil; cl, err = OpenBackups(ctx, c, n.options.Cluster) { // The question or the restore reports the error.
-		if wait.Sleep(ctx, every) != nil {
+		if retry.Sleep(ctx, every) != nil {
 			return
 		}
 	}
@@ -113,7 +113,7 @@ func (n *Contender) keepAnswering(ctx context.Context) {
 	var stores sync.WaitGroup
 	for _, store := range q.stores {
 		stores.Go(func() {
-			for given := ""; ctx.Err() == nil; _ = wait.Sleep(ctx, every) {
+			for given := ""; ctx.Err() == nil; _ = retry.Sleep(ctx, every) {
 				given = n.answer(ctx, cl, q, store, given)
 			}
 		})

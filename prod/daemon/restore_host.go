@@ -11,8 +11,8 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/sizes"
-	"nova/prod/daemon/internal/scan"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 var errRestoreReconnected = errors.New("the metastore was restarted, replaced or cut off, and may have lost rows that were loaded")
@@ -46,14 +46,14 @@ func (c *Cluster) runRestore(ctx context.Context, step func(core.Turn, *core.Env
 
 // oneConnection sends requests only under the connection number of the first, and calls stop at another.
 type oneConnection struct {
-	session driver.Metastore
-	db      driver.Database
+	session meta.Metastore
+	db      meta.Database
 	stop    context.CancelCauseFunc
 	first   atomic.Uint64
 }
 
 func (o *oneConnection) checked(ctx context.Context) context.Context {
-	return driver.WithConnectionCheck(ctx, func(connection uint64) bool {
+	return meta.WithConnectionCheck(ctx, func(connection uint64) bool {
 		o.first.CompareAndSwap(0, connection)
 		same := connection == o.first.Load()
 		if !same {
@@ -118,7 +118,7 @@ func (s stepwiseDeletes) Perform(ctx context.Context, op core.Op, send func(core
 	for i := range rest {
 		for rest[i].Verb == core.VDelRange {
 			from, end := rest[i].Version.Key, rest[i].Val
-			within, cancel := context.WithTimeout(ctx, scan.Timeout)
+			within, cancel := context.WithTimeout(ctx, meta.ScanTimeout)
 			page, err := s.meta.Rows(within, 0, from, end, sizes.Limit(deleteRows, 5))
 			cancel()
 			if err != nil {

@@ -12,7 +12,6 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/retry"
-	"nova/internal/wait"
 	"nova/prod/driver"
 	"nova/prod/store"
 )
@@ -69,7 +68,7 @@ func awaitAlone(ctx context.Context, stores []*store.Store, own format.Cluster, 
 		case err != nil || len(rivals) == 0:
 			return err
 		case check < rivalChecks:
-			_ = wait.Sleep(ctx, rivalPause) // The next request reports the end of ctx.
+			_ = retry.Sleep(ctx, rivalPause) // The next request reports the end of ctx.
 			continue
 		case check > rivalChecks:
 			return errRivalStart

@@ -21,6 +21,7 @@ import (
 	"nova/internal/testkit/backlog"
 	"nova/internal/testkit/tier"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // slottedCluster is a read-only metastore and store. Each record has a ref, and shares its slot with
@@ -143,12 +144,12 @@ func (c *slottedCluster) Open(_ context.Context, key string, off, n int64) (io.R
 	return io.NopCloser(io.NewSectionReader(strings.NewReader(reply.Val), off, n)), reply, nil
 }
 
-func (c *slottedCluster) Session(core.Ms, *slog.Logger) (driver.Session, error) {
+func (c *slottedCluster) Session(core.Ms, *slog.Logger) (meta.Session, error) {
 	return slottedSession{c: c}, nil
 }
 
 type slottedSession struct {
-	driver.Session
+	meta.Session
 	c *slottedCluster
 }
 

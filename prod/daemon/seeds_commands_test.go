@@ -14,8 +14,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/retry"
 	"nova/internal/testkit/steptest"
-	"nova/internal/wait"
 )
 
 // command is one run of an operator's command. It judges the result, and returns the errors that only a fault explains.
@@ -96,14 +96,14 @@ func (s *clusterSeed) call(ctx context.Context, name string, effect func() core.
 	if fault == stall {
 		<-ctx.Done()
 	}
-	if fault == rejection && !strings.HasPrefix(name, "meta read") && wait.Sleep(ctx, 50*time.Millisecond) == nil {
+	if fault == rejection && !strings.HasPrefix(name, "meta read") && retry.Sleep(ctx, 50*time.Millisecond) == nil {
 		if strings.HasPrefix(name, "meta") {
 			return core.Reply{Outcome: core.NoSpace}, nil
 		}
 		return core.Reply{Outcome: core.Refused}, nil
 	}
 	if fault != "" || ctx.Err() != nil {
-		return core.Reply{Outcome: core.Unknown}, cmp.Or(wait.Sleep(ctx, 50*time.Millisecond), steptest.ErrFault)
+		return core.Reply{Outcome: core.Unknown}, cmp.Or(retry.Sleep(ctx, 50*time.Millisecond), steptest.ErrFault)
 	}
 	if strings.Contains(name, " write ") {
 		time.Sleep(time.Millisecond)

@@ -12,9 +12,9 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
+	"nova/internal/retry"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/internal/wait"
 	"nova/prod/store"
 )
 
@@ -90,7 +90,7 @@ func (s *firstStarts) configOf(server *firstServer) Config {
 			server.kill()
 			return core.Reply{}, steptest.ErrFault
 		}
-		if wait.Sleep(ctx, delay) != nil && delay > 0 {
+		if retry.Sleep(ctx, delay) != nil && delay > 0 {
 			s.Locked(func() { s.stalled = true })
 		}
 		return steptest.Call(ctx, s.Case, server.name+" "+name, effect)

@@ -15,9 +15,9 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/core/serve"
+	"nova/internal/retry"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/internal/wait"
 	"nova/prod/store"
 )
 
@@ -197,7 +197,7 @@ func auditSoon(ctx context.Context, c *Cluster) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
-		if wait.Sleep(ctx, 100*time.Millisecond) != nil {
+		if retry.Sleep(ctx, 100*time.Millisecond) != nil {
 			return
 		}
 		if a, err := c.StartAuditor(AuditorConfig{ID: "a"}); err == nil { // Otherwise the command fails.

@@ -14,7 +14,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/testkit/steptest"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/store"
 	"nova/prod/store/provider"
 	"nova/prod/usage"
@@ -186,7 +186,7 @@ func (s *settingsSeed) administer() {
 const reportTakes = 3 * time.Second
 
 // unmeasured is a table without a history.
-type unmeasured struct{ driver.Database }
+type unmeasured struct{ meta.Database }
 
 func (unmeasured) History(context.Context, int64) (oldest, newest int64, _ error) { return 1, 1, nil }
 
@@ -221,7 +221,7 @@ func (s *settingsSeed) checkReports() {
 
 // checkedTable is a database that finds problems of its own.
 type checkedTable struct {
-	driver.Database
+	meta.Database
 	problem, note atomic.Bool
 }
 

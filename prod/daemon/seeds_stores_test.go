@@ -18,7 +18,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/store/provider"
 )
 
@@ -137,7 +137,7 @@ type tableSession struct {
 	leased map[string]string
 }
 
-func (t leasingTable) Session(ttl core.Ms, _ *slog.Logger) (driver.Session, error) {
+func (t leasingTable) Session(ttl core.Ms, _ *slog.Logger) (meta.Session, error) {
 	if fault := t.seed.faultOf("meta session"); fault != "" && fault != stall { // It waits for no answer.
 		return nil, steptest.ErrFault
 	}

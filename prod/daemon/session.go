@@ -14,8 +14,8 @@ import (
 	"nova/core/plan"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/prod/budget"
 	"nova/prod/driver"
-	"nova/prod/internal/waits"
 	"nova/prod/star/readahead"
 	"nova/prod/star/scattered"
 )
@@ -57,7 +57,7 @@ func (c *Cluster) newSession(tally *Tally, now func() core.Ms) (*Session, error)
 	var err error
 	if s.host, err = c.newHost("session", tally, c.Log, func(o *driver.Options) {
 		o.Sinks, o.Stores, o.Widths.Fetches = s.sinks, cache.Stores(o.Stores), readConnections(memory)
-		o.Now, o.FetchWaits = now, memory.meters.Of(waits.StoreConnections)
+		o.Now, o.FetchWaits = now, memory.meters.Of(budget.StoreConnections)
 		o.Widths.Gets = 2 // When etcd is slow, more reads share a request.
 		if !c.s3.About().Networked {
 			o.Files = c.objects

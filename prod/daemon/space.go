@@ -10,7 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/serve"
 	"nova/core/transcript"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/pressure"
 )
 
@@ -21,7 +21,7 @@ func (c *Cluster) Space() (_ core.Space, full bool) { return c.pressure.Space(),
 // watchSpace samples etcd's size, and the memory of an embedded one, until the cluster is closed.
 func (c *Cluster) watchSpace(quota int64, heap func() int64) {
 	var source pressure.Source
-	if meta, ok := c.meta.(driver.MeasuredDatabase); ok {
+	if meta, ok := c.meta.(meta.MeasuredDatabase); ok {
 		source = meta.Space
 	}
 	c.background.Go(func() { c.pressure.Run(c.life, source, quota, c.Log) })

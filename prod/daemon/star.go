@@ -15,8 +15,8 @@ import (
 	"nova/core/plan"
 	"nova/core/serve"
 	"nova/core/transcript"
+	"nova/prod/budget"
 	"nova/prod/driver"
-	"nova/prod/internal/waits"
 	"nova/prod/star/ingest"
 	"nova/prod/star/tails"
 )
@@ -83,7 +83,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	}
 	s.recent = ingest.NewRecent(cfg.ID, c.Memory.Recent)
 	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, c.now, s.recent, s.giveRequest)
-	s.batch.CountWaits(c.Memory.meters.Of(waits.Slots))
+	s.batch.CountWaits(c.Memory.meters.Of(budget.Slots))
 	s.batch.StoreLatency, s.batch.LargeChunk = c.s3.UnloadedLatency, plan.LargeChunk(&c.Dials)
 	s.batch.SlowDownWhile(func() bool { return c.s3.Disk().IsTight() })
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond

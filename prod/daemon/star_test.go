@@ -13,7 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 func cluster(t *testing.T) *Cluster {
@@ -35,7 +35,7 @@ func configOf(t *testing.T, s *memstores.Stores) Config {
 }
 
 // emptyMetastore returns that of a cluster that does not exist yet.
-func emptyMetastore(t *testing.T) driver.Database { return memstores.Start(t, DefaultDials()).Meta }
+func emptyMetastore(t *testing.T) meta.Database { return memstores.Start(t, DefaultDials()).Meta }
 
 // eventually looks once a second, for two hours.
 func eventually(t *testing.T, what string, holds func() bool) {

@@ -12,7 +12,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/store"
 )
 
@@ -177,7 +177,7 @@ func (u *upgrade) markBuckets(ctx context.Context) error {
 }
 
 func (u *upgrade) awaitRequests(ctx context.Context) error {
-	return wait.Sleep(ctx, time.Duration(u.Dials.RequestLife)*time.Millisecond)
+	return retry.Sleep(ctx, time.Duration(u.Dials.RequestLife)*time.Millisecond)
 }
 
 // armTrims brings the retention duty to every watermark. In format 1 a trim has no marker.

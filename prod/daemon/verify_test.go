@@ -13,7 +13,7 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // fillStream makes a stream of n records that are absorbed.
@@ -239,7 +239,7 @@ func TestNothingIsDeletedByAClockThatIsOff(t *testing.T) {
 
 // countedMeta counts the transactions that reach it.
 type countedMeta struct {
-	driver.Metastore
+	meta.Metastore
 	txns int
 }
 

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"nova/core"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // Percentages of the quota.
@@ -83,7 +83,7 @@ func (m *maintenance) start(ctx context.Context) error {
 // run maintains etcd until ctx ends.
 func (m *maintenance) run(ctx context.Context) {
 	rarely := rate.Sometimes{Interval: time.Minute}
-	for rest := maintainEvery; wait.Sleep(ctx, rest) == nil; {
+	for rest := maintainEvery; retry.Sleep(ctx, rest) == nil; {
 		began := time.Now()
 		if err := m.round(ctx, began); err != nil && ctx.Err() == nil {
 			rarely.Do(func() { m.warn(err) })

@@ -8,7 +8,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"nova/internal/retry"
-	"nova/internal/wait"
 )
 
 // Budget bounds a rate, of bytes or of requests. A budget of requests also learns: when
@@ -66,7 +65,7 @@ func (b *Budget) Wait(ctx context.Context, n int64) error {
 	// Evenly spaced requests would take each place of a full store as it becomes free. So a lowered
 	// budget is spent in groups, and appends get through between them.
 	if limit := b.limiter.Limit(); limit < b.max && b.limiter.Tokens() < 1 {
-		_ = wait.Sleep(ctx, time.Duration(float64(b.limiter.Burst()/2)/float64(limit)*float64(time.Second))) // WaitN meets the end of ctx.
+		_ = retry.Sleep(ctx, time.Duration(float64(b.limiter.Burst()/2)/float64(limit)*float64(time.Second))) // WaitN meets the end of ctx.
 	}
 	for {
 		first := min(n, int64(b.limiter.Burst()))

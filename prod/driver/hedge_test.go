@@ -12,6 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/prod/meta"
 )
 
 // scriptedStore answers its nth request as a script says.
@@ -47,7 +48,7 @@ func (s *scriptedStore) Open(ctx context.Context, _ string, _, _ int64) (io.Read
 func (s *scriptedStore) Put(int, []byte) error { return nil }
 
 func (s *scriptedStore) driver(t *testing.T) *Driver {
-	d, err := New(Options{Dials: core.SpecDials(), Meta: struct{ Metastore }{}, Stores: map[core.Store]ObjectStore{"s": s}, Sinks: s, Log: slog.New(slog.DiscardHandler)})
+	d, err := New(Options{Dials: core.SpecDials(), Meta: struct{ meta.Metastore }{}, Stores: map[core.Store]ObjectStore{"s": s}, Sinks: s, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/retry"
 	"nova/internal/sizes"
-	"nova/internal/wait"
+	"nova/prod/meta"
 )
 
 const (
@@ -19,28 +20,6 @@ const (
 	// concurrentJoined bounds the requests of scans in flight, and those of transactions.
 	concurrentJoined = 8
 )
-
-// MultiScanner is a Metastore that can read several ranges in one request.
-type MultiScanner interface {
-	// ScanMany performs at most core.TxnOps scans. It returns one reply for each, or an error.
-	ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error)
-}
-
-// ScanMany performs scans in one request if the metastore can, and otherwise in turn.
-func ScanMany(ctx context.Context, m Metastore, scans []core.Op) ([]core.Reply, error) {
-	if many, ok := m.(MultiScanner); ok {
-		return many.ScanMany(ctx, scans)
-	}
-	replies := make([]core.Reply, len(scans))
-	for i := range scans {
-		reply, err := m.Scan(ctx, scans[i].Key, scans[i].End, int(scans[i].Num))
-		if err != nil {
-			return nil, err
-		}
-		replies[i] = reply
-	}
-	return replies, nil
-}
 
 // joiner gathers the effects that Options.Joins or Rewrites selects into few requests to the metastore.
 //
@@ -138,7 +117,7 @@ func (j *joiner) delay(op *core.Op) {
 		return
 	}
 	if delay := d.options.JoinedDelay(op.Txn); delay > 0 {
-		_ = wait.Sleep(j.ctx, min(delay, d.metastoreTimeout()/2))
+		_ = retry.Sleep(j.ctx, min(delay, d.metastoreTimeout()/2))
 	}
 }
 
@@ -172,7 +151,7 @@ func (j *joiner) sendScans(batch []waitingOp) {
 	}
 	var replies []core.Reply
 	err := d.tryUntilDone(j.ctx, nil, d.metastoreTimeout(), func(ctx context.Context) (_ bool, err error) {
-		replies, err = ScanMany(ctx, d.options.JoinedScans, scans)
+		replies, err = meta.ScanMany(ctx, d.options.JoinedScans, scans)
 		return err == nil, err
 	})
 	if err != nil {

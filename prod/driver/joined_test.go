@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/prod/meta"
 )
 
 // strictMeta keeps the contract of transactions, fails the compares of the key "changed", and
@@ -49,7 +50,7 @@ func (m *strictMeta) ScanMany(ctx context.Context, scans []core.Op) ([]core.Repl
 	m.counting.Lock()
 	defer m.counting.Unlock()
 	m.scans++
-	return ScanMany(ctx, m.fakeMeta, scans)
+	return meta.ScanMany(ctx, m.fakeMeta, scans)
 }
 
 // runJoined sends operations at once, and drops their machine after a time.

@@ -9,13 +9,14 @@ import (
 
 	"nova/core"
 	"nova/prod/budget"
+	"nova/prod/meta"
 )
 
 // Options configures a driver. Meta, Stores and Dials are required; every other field
 // has a default that suits one daemon on its own.
 type Options struct {
 	Dials  core.Dials
-	Meta   Metastore
+	Meta   meta.Metastore
 	Stores map[core.Store]ObjectStore
 
 	// Now is the process's clock; nil is the wall clock. A machine sees the time that
@@ -67,7 +68,7 @@ type Options struct {
 	// while there is no Pause. nil selects none.
 	Rewrites func(core.Path) bool
 	// JoinedScans takes their scans in place of Meta, whose wrappers may hide a MultiScanner.
-	JoinedScans Metastore
+	JoinedScans meta.Metastore
 	// JoinedDelay is how long one of their transactions waits before it joins others; nil is no wait.
 	// It holds no place among the requests in flight meanwhile. See WasDelayed.
 	JoinedDelay func([]core.Write) time.Duration

@@ -11,7 +11,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/retry"
-	"nova/internal/wait"
 )
 
 // unknown is the reply to an effect that was not answered. An effect whose context
@@ -178,7 +177,7 @@ func (d *Driver) pause(ctx context.Context) {
 
 // sleepAbout sleeps for a random time between t/2 and t.
 func sleepAbout(ctx context.Context, t time.Duration) error {
-	return wait.Sleep(ctx, t/2+rand.N(t/2+1))
+	return retry.Sleep(ctx, t/2+rand.N(t/2+1))
 }
 
 // sendTxn sends a transaction once.

@@ -11,6 +11,7 @@ import (
 
 	"nova/core"
 	"nova/core/plan"
+	"nova/prod/meta"
 )
 
 // The file returns a slot's own bytes or none, keeps the newest, and stays within its size.
@@ -46,7 +47,7 @@ func TestStagingYieldsToAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	disk := MetastoreDisk{Bytes: 100, ReserveBytes: 10}
+	disk := meta.Disk{Bytes: 100, ReserveBytes: 10}
 	s.YieldTo(func() error { return disk.Admit() })
 	for i, free := range []int64{10, 9, 10} {
 		disk.FreeBytes = free

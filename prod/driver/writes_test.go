@@ -12,6 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/prod/meta"
 )
 
 type conflictError struct{}
@@ -46,7 +47,7 @@ func (s *holdingStore) Do(ctx context.Context, _ core.Op, _ *Body) (core.Reply, 
 }
 
 func driverOver(t *testing.T, s ObjectStore, change func(*Options)) *Driver {
-	o := Options{Dials: core.SpecDials(), Meta: struct{ Metastore }{}, Stores: map[core.Store]ObjectStore{"s": s}, Log: slog.New(slog.DiscardHandler)}
+	o := Options{Dials: core.SpecDials(), Meta: struct{ meta.Metastore }{}, Stores: map[core.Store]ObjectStore{"s": s}, Log: slog.New(slog.DiscardHandler)}
 	if change != nil {
 		change(&o)
 	}

@@ -9,7 +9,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/internal/remedy"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // Errors that end a process.
@@ -47,7 +47,7 @@ func (g *Gate) keepChecked() {
 			case <-g.life.Done():
 			}
 		} else if !g.checkAll(g.life) {
-			_ = wait.Sleep(g.life, duration(g.Env.Dials.BackoffFirst))
+			_ = retry.Sleep(g.life, duration(g.Env.Dials.BackoffFirst))
 		}
 	}
 }
@@ -204,7 +204,7 @@ func (g *Gate) watch(store core.Store) {
 		select {
 		case ok := <-passed:
 			if !ok {
-				_ = wait.Sleep(g.life, duration(g.Env.Dials.BackoffFirst))
+				_ = retry.Sleep(g.life, duration(g.Env.Dials.BackoffFirst))
 				continue
 			}
 		case <-time.After(g.timeFor(1, lateCheck)):

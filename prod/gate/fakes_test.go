@@ -12,17 +12,18 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/retry"
 	"nova/internal/testkit/memstores"
-	"nova/internal/wait"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 var errUnavailable = errors.New("unavailable")
 
 // etcd is a database and each of its sessions, in memory.
 type etcd struct {
-	driver.Database // The gate reads no pages of it.
-	connection      atomic.Uint64
+	meta.Database // The gate reads no pages of it.
+	connection    atomic.Uint64
 
 	mu    sync.Mutex
 	rev   int64
@@ -31,8 +32,8 @@ type etcd struct {
 	txns  [][]core.Row // what revision i+1 wrote; a deleted row has revision 0
 }
 
-func (e *etcd) Session(core.Ms, *slog.Logger) (driver.Session, error) { return e, nil }
-func (e *etcd) Close(context.Context) error                           { return nil }
+func (e *etcd) Session(core.Ms, *slog.Logger) (meta.Session, error) { return e, nil }
+func (e *etcd) Close(context.Context) error                         { return nil }
 func (e *etcd) Watch(ctx context.Context, _, _ string, wrote func(string)) {
 	wrote("")
 	<-ctx.Done()
@@ -40,7 +41,7 @@ func (e *etcd) Watch(ctx context.Context, _, _ string, wrote func(string)) {
 
 // request runs f unless the gate stops the request.
 func (e *etcd) request(ctx context.Context, f func() core.Reply) (core.Reply, error) {
-	if !driver.MayUseConnection(ctx, e.connection.Load()) {
+	if !meta.MayUseConnection(ctx, e.connection.Load()) {
 		return unknown, errUnavailable
 	}
 	e.mu.Lock()
@@ -128,7 +129,7 @@ type bucket struct {
 func (b *bucket) Do(ctx context.Context, op core.Op, body *driver.Body) (r core.Reply, err error) {
 	if op.Kind == core.KList {
 		b.listings.Add(1)
-		if delay := time.Duration(b.listDelay.Load()); delay > 0 && wait.Sleep(ctx, delay) != nil {
+		if delay := time.Duration(b.listDelay.Load()); delay > 0 && retry.Sleep(ctx, delay) != nil {
 			return unknown, ctx.Err()
 		}
 	}

@@ -25,15 +25,16 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // Config says which cluster a gate protects.
 type Config struct {
 	Env       core.Env
 	ClusterID string
-	Meta      driver.Database
+	Meta      meta.Database
 	Stores    map[core.Store]driver.ObjectStore
 	Retired   func(core.Store) bool // see driver.Options
 	Now       func() core.Ms
@@ -72,7 +73,7 @@ type Gate struct {
 	rules      backup.Gate
 	state      state
 	refusal    error  // in state refused
-	connection uint64 // see driver.MayUseConnection; 0: none seen yet
+	connection uint64 // see meta.MayUseConnection; 0: none seen yet
 	losses     int    // of all connections to etcd
 	machines   map[*context.CancelCauseFunc]struct{}
 	confirmer  core.Store           // that has confirmed the generation last
@@ -234,7 +235,7 @@ const announcesPerPoll = 500
 // Hold returns a reply once a machine may see it, or Unknown.
 func (g *Gate) Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply {
 	if backup.Announces(op) && reply.Outcome == core.OK { // No client waits, so the announces of a moment share a PUT.
-		_ = wait.Sleep(ctx, duration(g.Env.Dials.PollEvery)/announcesPerPoll)
+		_ = retry.Sleep(ctx, duration(g.Env.Dials.PollEvery)/announcesPerPoll)
 	}
 	if backup.NeedsLease(op) && !g.awaitLease(ctx) {
 		return unknown

@@ -8,7 +8,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/keys"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // keptLeases is how many objects of read leases stay for each name of a star. A restore that misses one
@@ -86,7 +86,7 @@ func (g *Gate) AnnounceLease(star string, epoch uint64) {
 	span, store := g.lease.Span, g.Env.Stores.Home(core.Standard)
 	g.running.Go(func() {
 		for g.writeLease(star, epoch, span) == core.Unknown {
-			if wait.Sleep(g.life, duration(g.Env.Dials.PollEvery)) != nil || !g.servesChain(star, epoch) {
+			if retry.Sleep(g.life, duration(g.Env.Dials.PollEvery)) != nil || !g.servesChain(star, epoch) {
 				return
 			}
 		}

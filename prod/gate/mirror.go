@@ -11,6 +11,7 @@ import (
 	"nova/core/backup"
 	"nova/core/keys"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 //  2. Wait until the mirror has reached the newest of their revisions, and take its rows.
 //  3. If they came after that read was sent, read again: they may be from another etcd.
 type mirrored struct {
-	driver.Metastore
+	meta.Metastore
 	gate   *Gate
 	source follower
 
@@ -37,12 +38,12 @@ type mirrored struct {
 	scanned int     // rows, since the last mirror began
 }
 
-// follower is the part of driver.MeasuredDatabase that a mirror needs. Another program's may have no more.
+// follower is the part of meta.MeasuredDatabase that a mirror needs. Another program's may have no more.
 type follower interface {
 	Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row))
 }
 
-var _ follower = driver.MeasuredDatabase(nil)
+var _ follower = meta.MeasuredDatabase(nil)
 
 type mirror struct {
 	life context.Context // ends with the connections to etcd
@@ -57,7 +58,7 @@ func (g *Gate) mirrorChanges(o *driver.Options) {
 	}
 }
 
-// Scan implements driver.Metastore.
+// Scan implements meta.Metastore.
 func (s *mirrored) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	if op := backup.ScanChanges(); from != op.Key || end != op.End {
 		return s.Metastore.Scan(ctx, from, end, limit)

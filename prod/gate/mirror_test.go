@@ -14,7 +14,7 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // followed is an etcd that reports its changes every few milliseconds.
@@ -29,7 +29,7 @@ func (*followed) Space(context.Context) (uint64, core.Space, bool, error) {
 func (*followed) History(context.Context, int64) (int64, int64, error) { panic("not for a gate") }
 
 func (f *followed) Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row)) {
-	for ; ctx.Err() == nil; _ = wait.Sleep(ctx, 7*time.Millisecond) {
+	for ; ctx.Err() == nil; _ = retry.Sleep(ctx, 7*time.Millisecond) {
 		if f.silent.Load() {
 			continue
 		}

@@ -10,12 +10,13 @@ import (
 	"nova/core"
 	"nova/internal/testkit/steptest"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // link is a process's connection to the metastore, or to a copy of it.
 type link struct {
-	driver.Database // The gate reads no pages of it.
-	seed            *seed
+	meta.Database // The gate reads no pages of it.
+	seed          *seed
 
 	to     *etcd
 	number uint64
@@ -40,7 +41,7 @@ func copyOf(e *etcd) *etcd {
 	return c
 }
 
-func (l *link) Session(core.Ms, *slog.Logger) (driver.Session, error)  { return l, nil }
+func (l *link) Session(core.Ms, *slog.Logger) (meta.Session, error)    { return l, nil }
 func (l *link) Close(context.Context) error                            { return nil }
 func (l *link) Watch(ctx context.Context, _, _ string, _ func(string)) { <-ctx.Done() }
 
@@ -50,9 +51,9 @@ func send[R any](ctx context.Context, l *link, name string, failed R, do func(li
 	var dropped bool
 	l.seed.Locked(func() { used, dropped = *l, l.seed.dropped })
 	if dropped {
-		return failed, driver.ErrNoDatabase
+		return failed, meta.ErrNoDatabase
 	}
-	if !driver.MayUseConnection(ctx, used.number) {
+	if !meta.MayUseConnection(ctx, used.number) {
 		return failed, errUnavailable
 	}
 	reply, err := steptest.Call(ctx, l.seed.Case, "etcd "+name, func() R {

@@ -10,7 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // ErrReconnected is the cause with which machines are dropped after all connections to etcd were
@@ -62,14 +62,14 @@ func (g *Gate) whyNot(writes bool) error {
 }
 
 // Database returns the cluster's database. Its sessions are of type *Session.
-func (g *Gate) Database() driver.Database { return database{g.Meta, g} }
+func (g *Gate) Database() meta.Database { return database{g.Meta, g} }
 
 type database struct {
-	driver.Database
+	meta.Database
 	gate *Gate
 }
 
-func (d database) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
+func (d database) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {
 	return d.gate.newSession(ttl, log)
 }
 
@@ -87,7 +87,7 @@ type Session struct {
 	ttl       core.Ms
 	log       *slog.Logger
 	forChecks bool
-	current   atomic.Pointer[driver.Session]
+	current   atomic.Pointer[meta.Session]
 }
 
 func (g *Gate) newSession(ttl core.Ms, log *slog.Logger) (*Session, error) {
@@ -103,7 +103,7 @@ func (s *Session) begin() error {
 	return err
 }
 
-func (s *Session) inner() driver.Session { return *s.current.Load() }
+func (s *Session) inner() meta.Session { return *s.current.Load() }
 
 // Renew waits until etcd has passed the check, and gives up the lease of a dropped machine.
 func (s *Session) Renew(ctx context.Context) error {
@@ -128,7 +128,7 @@ func (s *Session) admit(ctx context.Context, writes bool) (_ context.Context, er
 	if !s.forChecks {
 		g.await(ctx, math.MaxInt64, func() bool { err = g.whyNot(writes); return !errors.Is(err, errUnchecked) })
 	}
-	return driver.WithConnectionCheck(ctx, func(connection uint64) bool {
+	return meta.WithConnectionCheck(ctx, func(connection uint64) bool {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.noteConnection(connection)
@@ -150,12 +150,12 @@ func (g *Gate) noteConnection(connection uint64) {
 
 // noteError ends the process if a read shows that the metastore has lost its tables.
 func (g *Gate) noteError(err error) {
-	if errors.Is(err, driver.ErrNoDatabase) {
+	if errors.Is(err, meta.ErrNoDatabase) {
 		g.refuse(ErrReplaced)
 	}
 }
 
-// Get implements driver.Metastore.
+// Get implements meta.Metastore.
 func (s *Session) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	ctx, err := s.admit(ctx, false)
 	if err != nil {
@@ -166,7 +166,7 @@ func (s *Session) Get(ctx context.Context, keys []string) ([]core.Reply, error) 
 	return replies, err
 }
 
-// Scan implements driver.Metastore.
+// Scan implements meta.Metastore.
 func (s *Session) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	ctx, err := s.admit(ctx, false)
 	if err != nil {
@@ -177,16 +177,16 @@ func (s *Session) Scan(ctx context.Context, from, end string, limit int) (core.R
 	return page, err
 }
 
-// ScanMany implements driver.MultiScanner.
+// ScanMany implements meta.MultiScanner.
 func (s *Session) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
 	ctx, err := s.admit(ctx, false)
 	if err != nil {
 		return nil, err
 	}
-	return driver.ScanMany(ctx, s.inner(), scans)
+	return meta.ScanMany(ctx, s.inner(), scans)
 }
 
-// Txn implements driver.Metastore.
+// Txn implements meta.Metastore.
 func (s *Session) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
 	ctx, err := s.admit(ctx, true)
 	if err != nil {
@@ -200,7 +200,7 @@ func (s *Session) Txn(ctx context.Context, writes []core.Write) (core.Reply, err
 	return s.inner().Txn(ctx, writes)
 }
 
-// Watch implements driver.Session. It starts again after a reconnection, because the revision at
+// Watch implements meta.Session. It starts again after a reconnection, because the revision at
 // which it would go on may be ahead of etcd.
 func (s *Session) Watch(ctx context.Context, from, end string, wrote func(key string)) {
 	for {
@@ -212,5 +212,5 @@ func (s *Session) Watch(ctx context.Context, from, end string, wrote func(key st
 	}
 }
 
-// Close implements driver.Session.
+// Close implements meta.Session.
 func (s *Session) Close(ctx context.Context) error { return s.inner().Close(ctx) }

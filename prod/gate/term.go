@@ -8,7 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/driver"
 )
 
@@ -166,6 +166,6 @@ func (s boundedStore) Do(ctx context.Context, op core.Op, body *driver.Body) (co
 		if reply.Outcome != core.Unknown || try == storeTries || ctx.Err() != nil {
 			return reply, err
 		}
-		_ = wait.Sleep(ctx, s.pause*time.Duration(try))
+		_ = retry.Sleep(ctx, s.pause*time.Duration(try))
 	}
 }

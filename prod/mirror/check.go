@@ -16,7 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/mirror"
 	"nova/internal/human"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/store"
 )
 
@@ -242,7 +242,7 @@ func (o VerifyOptions) pace(ctx context.Context, objects int) func(core.Item) {
 		seconds := float64(bytes) / o.BytesPerSecond
 		mu.Unlock()
 		if o.BytesPerSecond > 0 {
-			_ = wait.Sleep(ctx, time.Duration(seconds*float64(time.Second))-time.Since(began)) // The next read notices the end.
+			_ = retry.Sleep(ctx, time.Duration(seconds*float64(time.Second))-time.Since(began)) // The next read notices the end.
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/mirror"
+	"nova/internal/retry"
 	"nova/internal/testkit/memstores"
-	"nova/internal/wait"
 	"nova/prod/store"
 )
 
@@ -39,7 +39,7 @@ func TestTheCheckOfAStartOutlastsFaults(t *testing.T) {
 						return effect(), nil
 					}
 					hits++
-					return effect(), errors.Join(wait.Sleep(ctx, test.takes), test.answer)
+					return effect(), errors.Join(retry.Sleep(ctx, test.takes), test.answer)
 				}
 				putTerm(bucket, 1, "own")
 				s, err := Connect(store.Config{Cloud: memstores.Bucket{Of: bucket}, Cluster: seedCluster, Log: quiet}, "std")

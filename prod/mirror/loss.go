@@ -9,7 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/mirror"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // ErrLoss is wrapped by the error of a run whose source has missing or damaged objects.
@@ -98,7 +98,7 @@ func (c *copier) appears(ctx context.Context, key string) bool {
 		if reply, err := c.from.do(ctx, core.Stat(c.from.obj(key)), nil); err == nil && reply.Outcome == core.OK {
 			return true
 		}
-		if wait.Sleep(ctx, gapWait/50) != nil {
+		if retry.Sleep(ctx, gapWait/50) != nil {
 			return false
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // sampleDisk measures the disk of a metastore in this process. It returns whether the log now calls it full.
@@ -29,7 +29,7 @@ func (g *Gauge) sampleDisk(wasFull bool, log *slog.Logger) (isFull bool) {
 }
 
 // MetastoreDisk returns the last sample of MeasureDisk.
-func (g *Gauge) MetastoreDisk() driver.MetastoreDisk {
+func (g *Gauge) MetastoreDisk() meta.Disk {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.disk

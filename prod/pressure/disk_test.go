@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 func TestAFullDiskIsNoFullQuota(t *testing.T) {
@@ -18,8 +18,8 @@ func TestAFullDiskIsNoFullQuota(t *testing.T) {
 		const reserve, quota, inUse = 40, 1000, 100
 		var free atomic.Int64
 		var log strings.Builder
-		g := Gauge{MeasureDisk: func() driver.MetastoreDisk {
-			return driver.MetastoreDisk{Folder: "/fast/pebble", Bytes: 5000, FreeBytes: free.Load(), ReserveBytes: reserve}
+		g := Gauge{MeasureDisk: func() meta.Disk {
+			return meta.Disk{Folder: "/fast/pebble", Bytes: 5000, FreeBytes: free.Load(), ReserveBytes: reserve}
 		}}
 		go g.Run(t.Context(), fakeEtcd{space: core.Space{InUse: inUse, Quota: quota}}.Space, 0, slog.New(slog.NewTextHandler(&log, nil)))
 		for _, c := range []struct{ free, refusedUpTo, plannedQuota int64 }{

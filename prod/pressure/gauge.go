@@ -15,10 +15,10 @@ import (
 	"nova/core"
 	"nova/internal/remedy"
 	"nova/internal/shipped"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
-// Source is driver.MeasuredDatabase.Space.
+// Source is meta.MeasuredDatabase.Space.
 type Source func(context.Context) (member uint64, space core.Space, alarm bool, err error)
 
 // DefaultQuota is that of etcd.
@@ -44,7 +44,7 @@ type Gauge struct {
 	// Disk, unless nil, says why the disk with the objects has no room for appends. Set it before the first use.
 	Disk func() error
 	// MeasureDisk, unless nil, measures the disk of a metastore in this process. Set it before Run.
-	MeasureDisk func() driver.MetastoreDisk
+	MeasureDisk func() meta.Disk
 	// Embedded and MostWaitingRows are those of daemon.Config. They must also be set before the first use.
 	Embedded        bool
 	MostWaitingRows int64
@@ -52,7 +52,7 @@ type Gauge struct {
 	mu             sync.Mutex
 	space          core.Space
 	spanRows, heap int64 // see core.Space
-	disk           driver.MetastoreDisk
+	disk           meta.Disk
 	quotaSeen      time.Time
 	fullSeen       time.Time
 	room           context.Context    // ends soon after etcd becomes full; replaced when it has room again

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 type fakeEtcd struct {
-	driver.Metastore
+	meta.Metastore
 	space   core.Space
 	outcome core.Outcome
 }

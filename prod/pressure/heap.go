@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"nova/core"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 const (
@@ -36,7 +36,7 @@ func (g *Gauge) observedLocked() core.Space {
 // WatchHeap keeps core.Space.Heap up to date until ctx ends.
 func (g *Gauge) WatchHeap(ctx context.Context, heap func() int64, log *slog.Logger) {
 	var samples [heapSamples]int64
-	for n, warned := 0, false; wait.Sleep(ctx, sampleEvery) == nil; n++ {
+	for n, warned := 0, false; retry.Sleep(ctx, sampleEvery) == nil; n++ {
 		samples[n%heapSamples] = heap()
 		percent := slices.Min(samples[:])
 		g.mu.Lock()

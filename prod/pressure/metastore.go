@@ -7,15 +7,16 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // Metastore tells a gauge of NoSpace, and slows deletes of refs down while etcd is nearly full.
 // Each deleted row takes space until the next compaction, so a large rewrite or teardown could
 // fill the etcd that it is about to empty.
 type Metastore struct {
-	driver.Metastore
+	meta.Metastore
 	Gauge *Gauge
 }
 
@@ -30,13 +31,13 @@ func (g *Gauge) Delay(ws []core.Write) time.Duration {
 	return 0
 }
 
-// Txn implements driver.Metastore.
+// Txn implements meta.Metastore.
 func (m Metastore) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
 	if delay := m.Gauge.Delay(ws); delay > 0 && !driver.WasDelayed(ctx) {
 		if deadline, ok := ctx.Deadline(); ok {
 			delay = min(delay, time.Until(deadline)/2)
 		}
-		_ = wait.Sleep(ctx, delay)
+		_ = retry.Sleep(ctx, delay)
 	}
 	reply, err := m.Metastore.Txn(ctx, ws)
 	if reply.Outcome == core.NoSpace {

@@ -7,16 +7,16 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/internal/wait"
-	"nova/prod/driver"
+	"nova/internal/retry"
+	"nova/prod/meta"
 )
 
 // countEvery is the time between two counts of the span rows. A count visits each row.
 const countEvery = time.Minute
 
 // CountSpanRows keeps core.Space.SpanRows up to date until ctx ends.
-func (g *Gauge) CountSpanRows(ctx context.Context, meta driver.Database) {
-	for wait.Sleep(ctx, countEvery) == nil {
+func (g *Gauge) CountSpanRows(ctx context.Context, meta meta.Database) {
+	for retry.Sleep(ctx, countEvery) == nil {
 		rows, err := countSpanRows(ctx, meta, g.Space())
 		if err != nil { // The last count stays. Other requests report the metastore's failures.
 			continue
@@ -28,7 +28,7 @@ func (g *Gauge) CountSpanRows(ctx context.Context, meta driver.Database) {
 }
 
 // countSpanRows counts the refs, less one catalog row for each stream. No round frees rows of any other kind.
-func countSpanRows(ctx context.Context, meta driver.Database, s core.Space) (int64, error) {
+func countSpanRows(ctx context.Context, meta meta.Database, s core.Space) (int64, error) {
 	if !plan.NeedsRowCount(s) {
 		return 0, nil
 	}

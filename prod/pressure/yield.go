@@ -7,7 +7,7 @@ import (
 
 	"nova/core"
 	"nova/internal/latency"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 // Yielding is an auditor's metastore. It measures how long point reads take, which every
 // acknowledgement of an append waits for too, and has the auditor pause while that is longer than usual.
 type Yielding struct {
-	driver.Metastore
+	meta.Metastore
 	Gauge  *Gauge
 	AtMost time.Duration // of one pause
 	// IsBehind reports that the auditor cannot afford to yield; nil is never.
@@ -40,7 +40,7 @@ type Yielding struct {
 	usualAt time.Time
 }
 
-// Get implements driver.Metastore.
+// Get implements meta.Metastore.
 func (y *Yielding) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	began := time.Now()
 	replies, err := y.Metastore.Get(ctx, keys)

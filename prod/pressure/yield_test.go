@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 type slowEtcd struct {
-	driver.Metastore
+	meta.Metastore
 	latency time.Duration
 }
 

@@ -18,7 +18,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // Process is what a process says of itself.
@@ -68,7 +68,7 @@ func processKey(id string) string { return keys.Diary("member."+id, 1) }
 const maxProcesses = 1000
 
 // Read returns the live processes.
-func Read(ctx context.Context, meta driver.Database) (all []Process, err error) {
+func Read(ctx context.Context, meta meta.Database) (all []Process, err error) {
 	err = ReadPublished(ctx, meta, processKey, maxProcesses, func(m Process, rev int64) {
 		m.rev = rev
 		all = append(all, m)
@@ -77,7 +77,7 @@ func Read(ctx context.Context, meta driver.Database) (all []Process, err error) 
 }
 
 // ReadPublished decodes the rows that processes keep in the audit log, under keys made of their names.
-func ReadPublished[Row any](ctx context.Context, meta driver.Database, key func(process string) string, limit int, each func(_ Row, rev int64)) error {
+func ReadPublished[Row any](ctx context.Context, meta meta.Database, key func(process string) string, limit int, each func(_ Row, rev int64)) error {
 	nameless := key("")
 	prefix := nameless[:strings.LastIndex(nameless, "/")] // without the number of the page
 	page, err := meta.Rows(ctx, 0, prefix, keys.PrefixEnd(prefix), limit)

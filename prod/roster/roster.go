@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 const (
@@ -34,8 +34,8 @@ const (
 // Config is what a Roster needs of its process.
 type Config struct {
 	ID      string
-	Meta    driver.Database
-	Session driver.Session // holds the row
+	Meta    meta.Database
+	Session meta.Session // holds the row
 	Now     func() core.Ms
 	Buckets Buckets
 	Peers   http.RoundTripper // to other servers

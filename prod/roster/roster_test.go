@@ -15,12 +15,12 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // table is a metastore whose leases never end.
 type table struct {
-	driver.Database
+	meta.Database
 	rows map[string]core.Row
 }
 
@@ -38,7 +38,7 @@ func (t table) put(key, val string) {
 }
 
 type tableSession struct {
-	driver.Session
+	meta.Session
 	of table
 }
 

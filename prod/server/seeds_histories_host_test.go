@@ -17,11 +17,11 @@ import (
 	copies "nova/core/mirror"
 	"nova/core/restore"
 	"nova/core/serve"
+	"nova/internal/retry"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/internal/wait"
 	"nova/prod/daemon"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/mirror"
 	"nova/prod/store"
 	"nova/prod/store/provider"
@@ -142,7 +142,7 @@ func (p *process) send(ctx context.Context, name string, request func() (core.Re
 	}
 	switch {
 	case fault == "hangs":
-		_ = wait.Sleep(ctx, time.Hour) // The request fails either way.
+		_ = retry.Sleep(ctx, time.Hour) // The request fails either way.
 	case fault == "loses its reply":
 		_, _ = request()
 	case fault == "" && !p.dead.Load():
@@ -180,7 +180,7 @@ var quiet = slog.New(slog.DiscardHandler)
 
 // processDatabase is a metastore as one process reaches it. Its reads of rows may meet the fault.
 type processDatabase struct {
-	driver.Database
+	meta.Database
 	p  *process
 	of *modelMetastore
 }

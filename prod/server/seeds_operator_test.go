@@ -24,7 +24,7 @@ import (
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/meta/leases"
 	"nova/prod/mirror"
 	"nova/prod/store"
@@ -351,7 +351,7 @@ func (s *operatorSeed) startsOn(bucket objects, must, may bool) bool {
 
 // failingScan is a metastore that fails the scans from one key.
 type failingScan struct {
-	driver.Database
+	meta.Database
 	from string
 }
 

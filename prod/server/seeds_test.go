@@ -21,7 +21,7 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/daemon"
-	"nova/prod/internal/locks"
+	"nova/prod/meta"
 	"nova/prod/s2"
 	"nova/prod/store"
 )
@@ -58,7 +58,7 @@ func TestSeedsOfStarts(t *testing.T) {
 		s.refusal = steptest.Pick[error](c, "at first", nil, ErrUnreachable,
 			&store.Fault{Status: http.StatusBadGateway, Err: steptest.ErrFault})
 		if s.obstacle == "" {
-			s.end = steptest.Pick[error](c, "it ends with", nil, locks.ErrLost, s2.Errorf(s2.CodeUnavailable, "later"), errMisconfigured)
+			s.end = steptest.Pick[error](c, "it ends with", nil, meta.ErrLockLost, s2.Errorf(s2.CodeUnavailable, "later"), errMisconfigured)
 		}
 		steptest.Options(coverage, c, server, "Options") // The seeds of package daemon draw those.
 		want, before := 1, s.generations()

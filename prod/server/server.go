@@ -10,10 +10,9 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/daemon"
-	"nova/prod/driver"
-	"nova/prod/internal/locks"
+	"nova/prod/meta"
 	"nova/prod/s2"
 	"nova/prod/start"
 	"nova/prod/store"
@@ -109,7 +108,7 @@ func (s *Server) Run(ctx context.Context) error {
 			said, saidAt = d.Reason, time.Now()
 			s.Log.Warn(string(d.Reason)+": waiting", "err", err.Error())
 		}
-		if err := wait.Sleep(ctx, max(pause, s.rest)); err != nil {
+		if err := retry.Sleep(ctx, max(pause, s.rest)); err != nil {
 			return err
 		}
 		s.rest = 0
@@ -182,7 +181,7 @@ func classify(err error) start.Failure {
 	switch {
 	case errors.Is(err, ErrUnreachable), ofStore && fault.Unavailable():
 		return start.Unanswered
-	case changed, errors.Is(err, daemon.ErrReplaced), errors.Is(err, locks.ErrLost), errors.Is(err, errFailedRead), daemon.IsTransient(err),
+	case changed, errors.Is(err, daemon.ErrReplaced), errors.Is(err, meta.ErrLockLost), errors.Is(err, errFailedRead), daemon.IsTransient(err),
 		s2.HasCode(err, s2.CodeUnavailable): // From an init file.
 		return start.Temporary
 	}
@@ -259,6 +258,6 @@ type Lock interface {
 }
 
 // TakeNumber takes the lowest number from 1 that no other server of a database has, and that is not retired.
-func TakeNumber(ctx context.Context, db driver.Database, log *slog.Logger, retired func(number int) bool) (Lock, int, error) {
-	return locks.TakeNumber(ctx, db, log, retired)
+func TakeNumber(ctx context.Context, db meta.Database, log *slog.Logger, retired func(number int) bool) (Lock, int, error) {
+	return meta.TakeNumber(ctx, db, log, retired)
 }

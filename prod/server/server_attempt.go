@@ -12,7 +12,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/daemon"
-	"nova/prod/internal/locks"
+	"nova/prod/meta"
 	"nova/prod/start"
 )
 
@@ -34,7 +34,7 @@ func (a *attempt) prepareInTurn(outer context.Context) (d start.Decision, err er
 	ctx, stop := a.watchdog.start(outer, &a.Config)
 	defer stop()
 	if a.Shared {
-		turn, err := locks.TakeTurn(ctx, a.Meta, a.Log, a.Unready)
+		turn, err := meta.TakeTurn(ctx, a.Meta, a.Log, a.Unready)
 		if err != nil {
 			return a.fail(start.Unanswered), err
 		}

@@ -11,7 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/prod/daemon"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/roster"
 )
 
@@ -26,7 +26,7 @@ const (
 // watchdog ends an attempt whose facts are of another metastore than the one that answers now. It also ends one
 // that is stuck, since that keeps the turn from a server that could finish.
 type watchdog struct {
-	connection atomic.Uint64 // the first; see driver.MayUseConnection
+	connection atomic.Uint64 // the first; see meta.MayUseConnection
 	contender  atomic.Pointer[daemon.Contender]
 
 	mu         sync.Mutex
@@ -70,17 +70,17 @@ func (w *watchdog) start(outer context.Context, c *daemon.Config) (_ context.Con
 }
 
 // probe fails unless the metastore answers, and has been running since the first probe.
-func (w *watchdog) probe(ctx context.Context, meta driver.Database) error {
+func (w *watchdog) probe(ctx context.Context, db meta.Database) error {
 	ctx, cancel := context.WithTimeout(ctx, probeWithin)
 	defer cancel()
 	var replaced atomic.Bool
-	ctx = driver.WithConnectionCheck(ctx, func(connection uint64) bool {
+	ctx = meta.WithConnectionCheck(ctx, func(connection uint64) bool {
 		w.connection.CompareAndSwap(0, connection)
 		replaced.Store(connection != w.connection.Load())
 		return true
 	})
-	_, err := meta.Rows(ctx, 0, keys.RestoringKey, keys.RestoringKey+"\x00", 1)
-	if replaced.Load() || errors.Is(err, driver.ErrNoDatabase) {
+	_, err := db.Rows(ctx, 0, keys.RestoringKey, keys.RestoringKey+"\x00", 1)
+	if replaced.Load() || errors.Is(err, meta.ErrNoDatabase) {
 		return errReplaced
 	}
 	return err

@@ -11,7 +11,7 @@ import (
 
 	"nova/core"
 	"nova/prod/daemon"
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 )
 
 func nowMs() core.Ms { return daemon.WallClock() }
@@ -56,7 +56,7 @@ var words = template.FuncMap{
 	"goes":    func(g Garbage, now core.Ms) string { return goes(&g, now) },
 	"json":    func(v any) (string, error) { b, err := json.Marshal(v); return string(b), err },
 	"linked":  linked,
-	"member":  func(s *Status, m etcd.Member) string { return s.memberLine(&m) },
+	"member":  func(s *Status, m meta.Member) string { return s.memberLine(&m) },
 	"meta":    (*Status).metastoreName,
 	"moment":  func(at core.Ms) string { return Moment(at).String() },
 	"short":   short,

@@ -7,14 +7,13 @@ import (
 	"slices"
 
 	"nova/internal/remedy"
-	"nova/prod/driver"
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 )
 
 // Metastore is what an overview needs of etcd or PostgreSQL.
 type Metastore interface {
-	driver.Database
-	Health(ctx context.Context) ([]etcd.Member, error)
+	meta.Database
+	Health(ctx context.Context) ([]meta.Member, error)
 	History(ctx context.Context, known int64) (oldest, newest int64, err error)
 }
 
@@ -43,15 +42,15 @@ func (c *Config) silentName() string {
 }
 
 // noMember explains why no member answers. A directory has only one, which is its server.
-func (c *Config) noMember(members []etcd.Member, err error) error {
+func (c *Config) noMember(members []meta.Member, err error) error {
 	if c.Setup != remedy.Directory || len(members) == 0 {
 		return err
 	}
 	return remedy.FindEtcd.Errorf("the metastore does not answer (%s)", members[0].Problem)
 }
 
-func isPebble(members []etcd.Member) bool {
-	return slices.ContainsFunc(members, func(m etcd.Member) bool { return m.Engine == etcd.PebbleVersion })
+func isPebble(members []meta.Member) bool {
+	return slices.ContainsFunc(members, func(m meta.Member) bool { return m.Engine == meta.PebbleVersion })
 }
 
 // metastoreName is the name for people. Status.Metastore calls Pebble etcd, for the programs that read it.
@@ -63,8 +62,8 @@ func (s *Status) metastoreName() string {
 }
 
 // memberLine describes a member of etcd, the primary of PostgreSQL, or Pebble.
-func (s *Status) memberLine(m *etcd.Member) string {
-	if m.Engine == etcd.PebbleVersion {
+func (s *Status) memberLine(m *meta.Member) string {
+	if m.Engine == meta.PebbleVersion {
 		return fmt.Sprintf("%s in use of %s, %s on disk", Bytes(m.InUse), Bytes(m.Quota), Bytes(m.Bytes))
 	}
 	if s.Metastore != postgresName || !m.Answers {
@@ -78,7 +77,7 @@ func (s *Status) memberLine(m *etcd.Member) string {
 }
 
 // memberName introduces what a member reports.
-func (c *Config) memberName(m *etcd.Member) string {
+func (c *Config) memberName(m *meta.Member) string {
 	if c.Postgres != nil {
 		return postgresName
 	}

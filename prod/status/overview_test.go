@@ -14,7 +14,7 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
 	"nova/prod/daemon"
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 )
 
 // bench is a cluster on stores in memory, and how it is looked at.
@@ -29,8 +29,8 @@ type bench struct {
 // healthy is the metastore in memory as an overview needs it.
 type healthy struct{ *memstores.Database }
 
-func (healthy) Health(context.Context) ([]etcd.Member, error) {
-	return []etcd.Member{{Name: "model", Answers: true}}, nil
+func (healthy) Health(context.Context) ([]meta.Member, error) {
+	return []meta.Member{{Name: "model", Answers: true}}, nil
 }
 
 func newBench(t *testing.T) *bench {

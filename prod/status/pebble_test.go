@@ -9,7 +9,7 @@ import (
 	"nova/core/plan"
 	"nova/internal/remedy"
 	"nova/prod/daemon"
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 	"nova/prod/usage"
 )
 
@@ -17,7 +17,7 @@ import (
 var ofEtcd = regexp.MustCompile(`(^|[^-])etcd|compact|defragment|empty pages|fit into|PostgreSQL|for history|leader|alarm`)
 
 func pebbleStatus(inUse int64, report usage.Report) *Status {
-	members := []etcd.Member{{Name: "nova", Answers: true, Leads: true, Engine: etcd.PebbleVersion, Bytes: 200, InUse: inUse, Quota: 1000}}
+	members := []meta.Member{{Name: "nova", Answers: true, Leads: true, Engine: meta.PebbleVersion, Bytes: 200, InUse: inUse, Quota: 1000}}
 	s := &Status{Metastore: etcdName, Etcd: members, Usage: usageOf(members, []usage.Report{report}, 5000)}
 	s.Usage.Revisions = 1
 	s.Usage.price(nil)
@@ -71,7 +71,7 @@ func TestRoundsOfTheCauseMemoryAreExplained(t *testing.T) {
 }
 
 func TestASilentDirectoryIsNotCalledEtcd(t *testing.T) {
-	silent, cause := []etcd.Member{{Problem: "connection refused"}}, errors.New("no member of etcd answers")
+	silent, cause := []meta.Member{{Problem: "connection refused"}}, errors.New("no member of etcd answers")
 	for setup, want := range map[remedy.Setup]string{
 		remedy.Directory: "the metastore does not answer (connection refused): does nova serve run with this --data?",
 		remedy.Fleet:     cause.Error(),

@@ -13,7 +13,7 @@ import (
 	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/daemon"
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 )
 
 // Print writes the status for people: one screen.
@@ -88,7 +88,7 @@ func head(i int, word string) string {
 	return word
 }
 
-func memberLine(m *etcd.Member) string {
+func memberLine(m *meta.Member) string {
 	if !m.Answers {
 		return strings.TrimSpace(m.Name+" "+m.Address) + "  does not answer"
 	}

@@ -17,7 +17,7 @@ import (
 	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/daemon"
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 )
 
 // Verdict is what a status comes to.
@@ -36,7 +36,7 @@ type Status struct {
 	Reasons  []string       `json:"reasons"` // why it is not healthy, and what to do
 	Name     string         `json:"cluster"`
 	ID       string         `json:"cluster_id"`
-	Etcd     []etcd.Member  `json:"etcd"`
+	Etcd     []meta.Member  `json:"etcd"`
 	Stores   []Store        `json:"stores"`
 	Stars    []daemon.Node  `json:"stars"`
 	Auditors []Auditor      `json:"auditors"`
@@ -81,7 +81,7 @@ type Auditor struct {
 const readWithin = 15 * time.Second
 
 // NoAnswerOf is the status of a cluster whose etcd does not answer.
-func NoAnswerOf(members []etcd.Member, err error) Status {
+func NoAnswerOf(members []meta.Member, err error) Status {
 	return Status{At: daemon.WallClock(), Verdict: NoAnswer, Reasons: []string{err.Error()}, Etcd: members}
 }
 
@@ -121,7 +121,7 @@ func statusOf(ctx context.Context, c Config) Status {
 	return o.status(ctx, members)
 }
 
-func (o *Overview) status(ctx context.Context, members []etcd.Member) Status {
+func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	ctx, cancel := context.WithTimeout(ctx, readWithin)
 	defer cancel()
 	s := Status{At: daemon.WallClock(), Name: o.Identity().Name, ID: o.Identity().ID, Etcd: members, Reasons: []string{}, Unread: []string{}, Duties: make([]Duty, keys.Queues)}

@@ -11,10 +11,9 @@ import (
 	"nova/core"
 	"nova/internal/remedy"
 	"nova/prod/access/tenant"
+	"nova/prod/budget"
 	"nova/prod/daemon"
-	"nova/prod/driver"
-	"nova/prod/internal/waits"
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 	"nova/prod/pressure"
 	"nova/prod/store"
 	"nova/prod/usage"
@@ -51,8 +50,8 @@ type Usage struct {
 	Files       []string `json:"unusable_files,omitempty"`    // why stars cannot use their tokens or certificates
 	Notes       []string `json:"notes,omitempty"`             // costs that leave the cluster healthy
 
-	Clients Clients         `json:"clients"`
-	Waits   waits.Shortages `json:"waits,omitempty"` // of all stars
+	Clients Clients          `json:"clients"`
+	Waits   budget.Shortages `json:"waits,omitempty"` // of all stars
 
 	Tenants []tenant.Use `json:"busiest_tenants,omitempty"`
 	// Limits are those of one server, and the refusals of all since they started.
@@ -60,7 +59,7 @@ type Usage struct {
 
 	Disk store.Disk `json:"disk,omitzero"` // of a server without a bucket
 	// MetastoreDisk is that of a server with the metastore inside, unless Disk is the same one.
-	MetastoreDisk driver.MetastoreDisk `json:"metastore_disk,omitzero"`
+	MetastoreDisk meta.Disk `json:"metastore_disk,omitzero"`
 
 	averaged    map[string]float64 // Requests, over the longest time that each process knows
 	averagedFor core.Ms            // the longest of those; 0: a minute
@@ -109,7 +108,7 @@ func (u *Usage) addRows(kind string, sum rowSum) {
 }
 
 // usage reads everything but the refs, which space samples anyway.
-func (o *Overview) usage(ctx context.Context, members []etcd.Member) (Usage, error) {
+func (o *Overview) usage(ctx context.Context, members []meta.Member) (Usage, error) {
 	reports, err := usage.Reports(ctx, o.meta)
 	u := usageOf(members, reports, o.config.EtcdQuota)
 	u.price(o.config.Prices)
@@ -148,7 +147,7 @@ func (o *Overview) usage(ctx context.Context, members []etcd.Member) (Usage, err
 	return u, nil
 }
 
-func usageOf(members []etcd.Member, reports []usage.Report, quota int64) Usage {
+func usageOf(members []meta.Member, reports []usage.Report, quota int64) Usage {
 	u := Usage{Rows: []RowUsage{}, Reports: len(reports), FullIn: -1, Requests: map[string]float64{}, averaged: map[string]float64{}}
 	u.pebble = isPebble(members)
 	rates, latency := usage.Clients(reports)

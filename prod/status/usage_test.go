@@ -5,8 +5,7 @@ import (
 	"testing"
 
 	"nova/core/plan"
-	"nova/prod/driver"
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 	"nova/prod/usage"
 )
 
@@ -25,7 +24,7 @@ func TestUsageProblems(t *testing.T) {
 		{10, 0, usage.Report{Uncompacted: 240 * minute}, "not been compacted for 4h"},
 	} {
 		c.report.Observed, c.report.Quota = minute, 1000 // This etcd reports no quota.
-		u := usageOf([]etcd.Member{{InUse: c.inUse}, {InUse: 1}}, []usage.Report{c.report, {Observed: 1, Growth: 99}}, 2000)
+		u := usageOf([]meta.Member{{InUse: c.inUse}, {InUse: 1}}, []usage.Report{c.report, {Observed: 1, Growth: 99}}, 2000)
 		u.addRows("spans", rowSum{1, float64(c.spans)})
 		if got := strings.Join(u.problems(&Config{}), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: %q", c, got)
@@ -34,8 +33,8 @@ func TestUsageProblems(t *testing.T) {
 }
 
 func TestAFullDiskOfTheMetastoreIsNamed(t *testing.T) {
-	disk := driver.MetastoreDisk{Folder: "/data/etcd/pebble", Bytes: 256 << 20, ReserveBytes: 48 << 20}
-	u := usageOf([]etcd.Member{{InUse: 100, Quota: 1 << 30}}, []usage.Report{{MetastoreDisk: disk}}, 0)
+	disk := meta.Disk{Folder: "/data/etcd/pebble", Bytes: 256 << 20, ReserveBytes: 48 << 20}
+	u := usageOf([]meta.Member{{InUse: 100, Quota: 1 << 30}}, []usage.Report{{MetastoreDisk: disk}}, 0)
 	u.addRows("streams", rowSum{1, 100})
 	got := strings.Join(u.problems(&Config{}), "\n")
 	namesDisk := strings.Contains(got, "0 of 256 MiB free") && strings.Contains(got, disk.Folder)
@@ -49,7 +48,7 @@ func TestAFullDiskOfTheMetastoreIsNamed(t *testing.T) {
 
 func TestAMemberWithoutAQuotaNamesTheFlag(t *testing.T) {
 	for quota, want := range map[int64]string{0: "quota unknown (each process goes by its --etcd-quota-mib)", 1 << 30: "in use of 1"} {
-		if line := memberLine(&etcd.Member{Answers: true, Bytes: 1, Quota: quota}); !strings.Contains(line, want) {
+		if line := memberLine(&meta.Member{Answers: true, Bytes: 1, Quota: quota}); !strings.Contains(line, want) {
 			t.Errorf("%q lacks %q", line, want)
 		}
 	}

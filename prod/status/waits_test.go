@@ -8,16 +8,15 @@ import (
 	"time"
 
 	"nova/prod/budget"
-	"nova/prod/internal/waits"
 	"nova/prod/usage"
 )
 
 func TestStatusNamesWhatClientsWaitFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var meters waits.Meters
-		meters.Of(waits.Reads).CountRefusal() // That is over a minute ago.
+		var meters budget.Meters
+		meters.Of(budget.Reads).CountRefusal() // That is over a minute ago.
 		before := meters.Counts()
-		pool := budget.New(budget.Options{Size: 1, Meter: meters.Of(waits.Uploads)})
+		pool := budget.New(budget.Options{Size: 1, Meter: meters.Of(budget.Uploads)})
 		pool.TryBorrow(t.Context(), 1, 1)
 		if _, err := pool.Borrow(budget.Within(t.Context(), time.Second), 1, 1); !errors.Is(err, budget.ErrBusy) {
 			t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"nova/core"
 	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
@@ -87,7 +88,7 @@ func TestTheDriverWaitsForAThrottledCloud(t *testing.T) {
 			m.throttle(throttled, c.status, c.code)
 			synctest.Test(t, func(t *testing.T) {
 				var unused struct {
-					driver.Metastore
+					meta.Metastore
 					driver.Blobs
 					driver.Sinks
 				}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"nova/core/format"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // Need is something that Nova relies on, and what a store has shown of it.
@@ -50,7 +50,7 @@ func (s *Store) Examine(ctx context.Context, clusters []format.Cluster) (needs [
 // awaitAnswers gives a store that counts as silent a minute to answer again.
 func (s *Store) awaitAnswers(ctx context.Context) {
 	for range 60 {
-		if s.guard == nil || !s.guard.silent.Load() || wait.Sleep(ctx, time.Second) != nil {
+		if s.guard == nil || !s.guard.silent.Load() || retry.Sleep(ctx, time.Second) != nil {
 			return
 		}
 	}

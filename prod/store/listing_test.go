@@ -14,6 +14,7 @@ import (
 	"nova/core/format"
 	"nova/internal/testkit/memstores"
 	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
@@ -64,7 +65,7 @@ func (a *aged) cluster(digit string, emptyPages int) *store.Store {
 
 func (a *aged) driver(s *store.Store) *driver.Driver {
 	stores := map[core.Store]driver.ObjectStore{"st": s}
-	d, err := driver.New(driver.Options{Dials: core.SpecDials(), Meta: struct{ driver.Metastore }{}, Stores: stores, Log: a.S3.Log})
+	d, err := driver.New(driver.Options{Dials: core.SpecDials(), Meta: struct{ meta.Metastore }{}, Stores: stores, Log: a.S3.Log})
 	must(a.t, err)
 	a.t.Cleanup(d.Close)
 	return d

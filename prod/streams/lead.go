@@ -9,7 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/api/resolve"
 	"nova/prod/daemon"
 )
@@ -73,7 +73,7 @@ func (k *known) awaitTurn(ctx context.Context, own *chan struct{}, pause time.Du
 		}
 		return
 	}
-	_ = wait.Sleep(ctx, pause) // The caller checks ctx.
+	_ = retry.Sleep(ctx, pause) // The caller checks ctx.
 }
 
 func (s *Service) openOn(ctx context.Context, star *daemon.Star, id, takeOver uint64) error {

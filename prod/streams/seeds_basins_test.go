@@ -12,9 +12,9 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/retry"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/internal/wait"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 	"nova/prod/store"
@@ -121,7 +121,7 @@ func (s *basinSeed) call(ctx context.Context, name string, effect func() core.Re
 	}
 	reply, err := steptest.Call(ctx, s.Case, name, apply)
 	if delay > 0 {
-		_ = wait.Sleep(held, delay) // A release is no error.
+		_ = retry.Sleep(held, delay) // A release is no error.
 	}
 	return reply, cmp.Or(err, ctx.Err())
 }

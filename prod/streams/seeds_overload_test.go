@@ -16,13 +16,13 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
+	"nova/internal/retry"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
-	"nova/internal/wait"
 	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/s2"
 	"nova/prod/store"
 )
@@ -118,7 +118,7 @@ type countingTable struct {
 	reads *atomic.Int64
 }
 
-func (t countingTable) Session(core.Ms, *slog.Logger) (driver.Session, error) { return t, nil }
+func (t countingTable) Session(core.Ms, *slog.Logger) (meta.Session, error) { return t, nil }
 
 func (t countingTable) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	for _, key := range keys {
@@ -167,7 +167,7 @@ func newSlowServer(t rapid.TB) (_ *slowServer, stop func()) {
 
 func (s *slowServer) call(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
 	if strings.HasPrefix(name, "meta") {
-		if err := wait.Sleep(ctx, time.Duration(s.delay.Load())); err != nil {
+		if err := retry.Sleep(ctx, time.Duration(s.delay.Load())); err != nil {
 			return core.Reply{}, err
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/retry"
 	"nova/internal/streak"
-	"nova/internal/wait"
 	"nova/prod/access"
 	"nova/prod/access/tenant"
 	"nova/prod/api"
@@ -196,7 +196,7 @@ const sweepEvery = 10 * time.Second
 func (s *Service) SweepTokens(ctx context.Context, log *slog.Logger) {
 	var cursor string
 	var failures streak.Failures
-	for wait.Sleep(ctx, sweepEvery) == nil {
+	for retry.Sleep(ctx, sweepEvery) == nil {
 		var err error
 		if cursor, err = s.Session.SweepTokens(ctx, cursor); ctx.Err() == nil {
 			failures.Log(log, "expired tokens cannot be deleted yet", err) // The host reports outages of etcd.

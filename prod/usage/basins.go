@@ -12,7 +12,7 @@ import (
 	"nova/internal/retry"
 	"nova/prod/access"
 	"nova/prod/access/tenant"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/s2"
 )
 
@@ -21,7 +21,7 @@ type Basins struct {
 	Meter
 	Storage Storage
 	Tenants access.Tenants
-	Etcd    driver.Database
+	Etcd    meta.Database
 }
 
 // report adds the traffic and the busiest tenants to a process's report.

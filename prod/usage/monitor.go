@@ -12,8 +12,8 @@ import (
 
 	"nova/core"
 	"nova/internal/streak"
-	"nova/prod/driver"
-	"nova/prod/internal/waits"
+	"nova/prod/budget"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
@@ -29,13 +29,13 @@ const (
 	countEvery = 5 * time.Minute
 )
 
-// Metastore is the part of driver.MeasuredDatabase that a Monitor needs. Another program's may have no more.
+// Metastore is the part of meta.MeasuredDatabase that a Monitor needs. Another program's may have no more.
 type Metastore interface {
-	driver.Database
+	meta.Database
 	History(ctx context.Context, knownOldest int64) (oldest, newest int64, err error)
 }
 
-var _ Metastore = driver.MeasuredDatabase(nil)
+var _ Metastore = meta.MeasuredDatabase(nil)
 
 // Monitor observes etcd and the S3 requests of one process. It is a prometheus.Collector.
 type Monitor struct {
@@ -46,14 +46,14 @@ type Monitor struct {
 	Peers      *Peers                  // may be nil
 	Stores     *store.Endpoint         // may be nil
 	Basins     *Basins
-	Files      *Files        // may be nil
-	Waits      *waits.Meters // may be nil
+	Files      *Files         // may be nil
+	Waits      *budget.Meters // may be nil
 
 	Reader          Reader
-	BackupOvertaken func() bool                 // see Report
-	MostWaitingRows int64                       // the same
-	Versioned       func() map[core.Store]bool  // the same; may be nil
-	MetastoreDisk   func() driver.MetastoreDisk // the same; may be nil
+	BackupOvertaken func() bool                // see Report
+	MostWaitingRows int64                      // the same
+	Versioned       func() map[core.Store]bool // the same; may be nil
+	MetastoreDisk   func() meta.Disk           // the same; may be nil
 
 	mu        sync.Mutex
 	samples   []sample // of the last peakWindow, oldest first
@@ -68,11 +68,11 @@ type sample struct {
 	at       time.Time
 	inUse    int64
 	requests map[string]int64
-	waits    waits.Counts
+	waits    budget.ResourceCounts
 }
 
 // Run samples and publishes at an interval, until ctx ends. The report goes with the session's lease.
-func (m *Monitor) Run(ctx context.Context, to driver.Metastore, process string, every time.Duration, log *slog.Logger) {
+func (m *Monitor) Run(ctx context.Context, to meta.Metastore, process string, every time.Duration, log *slog.Logger) {
 	var failures streak.Failures
 	for tick := time.Tick(every); ctx.Err() == nil; {
 		try, cancel := context.WithTimeout(ctx, rateWindow)
@@ -110,7 +110,7 @@ func (m *Monitor) checkCompaction(ctx context.Context) error {
 	return err
 }
 
-func (m *Monitor) publish(ctx context.Context, to driver.Metastore, process, unreachable string) error {
+func (m *Monitor) publish(ctx context.Context, to meta.Metastore, process, unreachable string) error {
 	report := m.report()
 	host, _ := os.Hostname() // The problem matters more than the place.
 	report.Unreachable, report.Files = unreachable, m.Files.problems(host)

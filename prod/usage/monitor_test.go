@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // compactedUntil is an etcd whose compaction stops at a time.
 type compactedUntil struct {
-	driver.Database
+	meta.Database
 	end time.Time
 }
 

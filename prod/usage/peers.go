@@ -14,7 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 const (
@@ -51,7 +51,7 @@ func (p *Peers) IsOwn(star string) bool {
 
 // check describes one star that has failed two checks in a row, or returns "". One failure is no
 // problem: a star stays registered for a moment after it has stopped.
-func (p *Peers) check(ctx context.Context, db driver.Database, log *slog.Logger) (problem string) {
+func (p *Peers) check(ctx context.Context, db meta.Database, log *slog.Logger) (problem string) {
 	if p == nil || p.own.Load() == nil {
 		return ""
 	}

@@ -12,8 +12,8 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/prod/access/tenant"
-	"nova/prod/driver"
-	"nova/prod/internal/waits"
+	"nova/prod/budget"
+	"nova/prod/meta"
 	"nova/prod/roster"
 	"nova/prod/s2"
 	"nova/prod/store"
@@ -36,7 +36,7 @@ type Report struct {
 
 	Disk store.Disk `json:"disk,omitzero"` // of a server without a bucket
 	// MetastoreDisk is that of a server with the metastore inside, unless Disk is the same one.
-	MetastoreDisk driver.MetastoreDisk `json:"metastore_disk,omitzero"`
+	MetastoreDisk meta.Disk `json:"metastore_disk,omitzero"`
 
 	// Versioned says whether a store may keep deleted objects as old versions. It lacks those of which that is not known.
 	Versioned map[core.Store]bool `json:"versioned,omitempty"`
@@ -55,7 +55,7 @@ type Report struct {
 	Tenants []tenant.Use  `json:"tenants,omitempty"` // the busiest
 	Limits  tenant.Totals `json:"tenant_limits,omitzero"`
 
-	Waits waits.Shortages `json:"waits,omitempty"`
+	Waits budget.Shortages `json:"waits,omitempty"`
 }
 
 // reportKey is the row of a process's report. It lies in the audit log, where every release accepts
@@ -66,7 +66,7 @@ func reportKey(process string) string { return keys.Diary("usage."+process, 1) }
 const maxReports = 10_000
 
 // Reports reads the reports of the live processes.
-func Reports(ctx context.Context, meta driver.Database) (all []Report, err error) {
+func Reports(ctx context.Context, meta meta.Database) (all []Report, err error) {
 	err = roster.ReadPublished(ctx, meta, reportKey, maxReports, func(r Report, _ int64) { all = append(all, r) })
 	return all, err
 }

@@ -8,12 +8,12 @@ import (
 	"testing/synctest"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // losing is an empty metastore that loses its first reads.
 type losing struct {
-	driver.Database
+	meta.Database
 	reads int
 }
 

@@ -14,7 +14,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/novabin"
 	"nova/prod/daemon"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/meta/etcd"
 	"nova/prod/meta/postgres"
 	"nova/scenarios/internal/fleet"
@@ -70,8 +70,8 @@ func (c *populated) verify() {
 	}
 }
 
-func (c *populated) openMetastore() (_ driver.Metastore, done func()) {
-	var db driver.Database = etcd.Database{Client: c.Etcd, Prefix: "nova/"}
+func (c *populated) openMetastore() (_ meta.Metastore, done func()) {
+	var db meta.Database = etcd.Database{Client: c.Etcd, Prefix: "nova/"}
 	closeDB := func() {}
 	if c.Postgres != nil {
 		pg, err := postgres.Open(c.b.Context(), postgres.Config{URL: c.Postgres.URL()})

@@ -18,7 +18,7 @@ import (
 	"nova/core/plan"
 	"nova/internal/testkit/pgtest"
 	"nova/prod/client"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 const day = core.Ms(24 * 3600 * 1000)
@@ -95,7 +95,7 @@ func (p population) rows(put func(key, value string)) {
 }
 
 // putInto loads the rows by transactions.
-func (p population) putInto(b *testing.B, meta driver.Metastore) {
+func (p population) putInto(b *testing.B, meta meta.Metastore) {
 	var writers errgroup.Group
 	writers.SetLimit(16)
 	send := func(txn []core.Write) {

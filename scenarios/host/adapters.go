@@ -10,7 +10,7 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/memstores"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/store"
 	"nova/sim/world"
 )
@@ -121,8 +121,8 @@ type session struct {
 	address *metaAddress
 }
 
-// Session begins a session; see driver.Database.
-func (d *database) Session(ttl core.Ms, _ *slog.Logger) (driver.Session, error) {
+// Session begins a session; see meta.Database.
+func (d *database) Session(ttl core.Ms, _ *slog.Logger) (meta.Session, error) {
 	return &session{d.NewSession(ttl), d.s, d.net, d.p, d.address}, nil
 }
 

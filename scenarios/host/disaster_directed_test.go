@@ -21,24 +21,24 @@ import (
 	"nova/core/restore"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/sim/world"
 )
 
 // hooked is a metastore whose sessions call the test first.
 type hooked struct {
-	driver.Database
+	meta.Database
 	beforeScan func(ctx context.Context, from string)
 	full       *atomic.Bool // puts are refused
 }
 
-func (h hooked) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
+func (h hooked) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {
 	s, err := h.Database.Session(ttl, log)
 	return hookedSession{s, h}, err
 }
 
 type hookedSession struct {
-	driver.Session
+	meta.Session
 	hooks hooked
 }
 

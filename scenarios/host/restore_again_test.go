@@ -12,7 +12,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/sim/world"
 )
 
@@ -86,7 +86,7 @@ func TestARestoreDeletesEarlierRowsInSteps(t *testing.T) {
 
 // slowPages delays the reads of a backup.
 type slowPages struct {
-	driver.Database
+	meta.Database
 	delay time.Duration
 }
 

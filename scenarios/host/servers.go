@@ -13,7 +13,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 	"nova/prod/s2"
 	"nova/prod/status"
 )
@@ -88,8 +88,8 @@ func (u *user) readyServers() []*node {
 // observed is the metastore as nova status reaches it.
 type observed struct{ *database }
 
-func (observed) Health(context.Context) ([]etcd.Member, error) {
-	return []etcd.Member{{Name: "model", Answers: true}}, nil
+func (observed) Health(context.Context) ([]meta.Member, error) {
+	return []meta.Member{{Name: "model", Answers: true}}, nil
 }
 
 // status is that of an operator who reaches the metastore, and does not ask the buckets.

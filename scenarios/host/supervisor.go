@@ -15,7 +15,7 @@ import (
 	"nova/core/restore"
 	"nova/prod/api"
 	"nova/prod/daemon"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/server"
 	"nova/sim/world"
 )
@@ -99,7 +99,7 @@ type sharedDatabase struct{ *database }
 
 // Session begins a session whose Close always gives the lease back. A question is shorter than a lock's
 // life here, unlike in production, so a lock that stayed would leave a server silent for a whole question.
-func (d sharedDatabase) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
+func (d sharedDatabase) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {
 	s, err := d.database.Session(ttl, log)
 	return releasingSession{s.(*session)}, err
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"nova/cmd/internal/cmdio"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/s2"
 )
 
@@ -112,14 +112,14 @@ func (s *inputSource) isStopped() bool {
 	if s.atEnd.Load() {
 		return s.isPipe && s.signal.Err() != nil
 	}
-	return s.isPipe && wait.Sleep(s.signal, signalSkew) != nil
+	return s.isPipe && retry.Sleep(s.signal, signalSkew) != nil
 }
 
 // discardIfUnreadFor discards the input once the append has read nothing for so long, as in an outage. The program
 // would otherwise block in a write until the pipe is closed.
 func (s *inputSource) discardIfUnreadFor(limit time.Duration) {
 	for left := limit; left > 0; {
-		if wait.Sleep(s.reading, left) != nil {
+		if retry.Sleep(s.reading, left) != nil {
 			return
 		}
 		select {

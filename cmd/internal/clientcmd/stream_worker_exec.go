@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"nova/internal/human"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/s2"
 )
 
@@ -129,7 +129,7 @@ func (w *workerCommand) run(input *os.File) (err error) {
 	case err = <-exited:
 	case <-w.ctx.Done():
 	}
-	if wait.Sleep(w.ctx, signalSkew) != nil {
+	if retry.Sleep(w.ctx, signalSkew) != nil {
 		err = w.ctx.Err()
 	}
 	if err == nil {

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 const (
@@ -61,7 +61,7 @@ func closeVanished(s *http.Server, stateOf func(net.Conn) tcpState, log *slog.Lo
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
-		for wait.Sleep(ctx, checkEvery) == nil {
+		for retry.Sleep(ctx, checkEvery) == nil {
 			mu.Lock()
 			all := slices.Collect(maps.Keys(open))
 			mu.Unlock()

@@ -5,25 +5,25 @@ import (
 	"log/slog"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // txnFunc takes the place of a session's Txn.
-type txnFunc func(context.Context, driver.Session, []core.Write) (core.Reply, error)
+type txnFunc func(context.Context, meta.Session, []core.Write) (core.Reply, error)
 
 // intercepted is a database whose sessions give each transaction to a function.
 type intercepted struct {
-	driver.Database
+	meta.Database
 	txn txnFunc
 }
 
-func (d *intercepted) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
+func (d *intercepted) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {
 	s, err := d.Database.Session(ttl, log)
 	return interceptedSession{s, d.txn}, err
 }
 
 type interceptedSession struct {
-	driver.Session
+	meta.Session
 	txn txnFunc
 }
 

@@ -28,7 +28,7 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 var killEvery = flag.Int64("kill-every", 19, "kill the migration before every nth write")
@@ -47,7 +47,7 @@ func (k *killer) allows() bool {
 	return false
 }
 
-func (k *killer) txn(ctx context.Context, s driver.Session, writes []core.Write) (core.Reply, error) {
+func (k *killer) txn(ctx context.Context, s meta.Session, writes []core.Write) (core.Reply, error) {
 	if !k.allows() {
 		return core.Reply{Outcome: core.Unknown}, context.Canceled
 	}
@@ -112,7 +112,7 @@ type lateAnswer struct {
 	lost atomic.Bool
 }
 
-func (l *lateAnswer) txn(ctx context.Context, s driver.Session, writes []core.Write) (core.Reply, error) {
+func (l *lateAnswer) txn(ctx context.Context, s meta.Session, writes []core.Write) (core.Reply, error) {
 	reply, err := s.Txn(ctx, writes)
 	if slices.Contains(writes, core.Del(migrate.LockKey)) && !l.lost.Swap(true) {
 		return core.Reply{Outcome: core.Unknown}, context.DeadlineExceeded

@@ -10,7 +10,7 @@ import (
 	"nova/cmd/internal/upgrade"
 	"nova/core"
 	"nova/internal/testkit/tier"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // lastWrite keeps the context of the last transaction, which leads to the check of connections.
@@ -18,7 +18,7 @@ type lastWrite struct {
 	ctx atomic.Pointer[context.Context]
 }
 
-func (l *lastWrite) txn(ctx context.Context, s driver.Session, writes []core.Write) (core.Reply, error) {
+func (l *lastWrite) txn(ctx context.Context, s meta.Session, writes []core.Write) (core.Reply, error) {
 	l.ctx.Store(&ctx)
 	return s.Txn(ctx, writes)
 }
@@ -31,8 +31,8 @@ func TestAMigrationEndsAtAReconnection(t *testing.T) {
 	last := &lastWrite{}
 	config.Meta = &intercepted{config.Meta, last.txn}
 	o.Sync = func() { // The fixture's client reports no number by itself.
-		driver.MayUseConnection(*last.ctx.Load(), 1)
-		driver.MayUseConnection(*last.ctx.Load(), 2)
+		meta.MayUseConnection(*last.ctx.Load(), 1)
+		meta.MayUseConnection(*last.ctx.Load(), 2)
 	}
 	err := upgrade.Run(t.Context(), config, o)
 	if err == nil || !strings.Contains(err.Error(), "connections to the metastore were lost") || !slices.Equal(before, oldObjects(t, f.dir)) {

@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"nova/prod/datadir"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/meta/pebble"
 	"nova/prod/store/dir"
 )
@@ -47,7 +47,7 @@ func (d *directory) checkDisks() error {
 
 // followDisk has appends refused before the disk of the metastore's folder is full. If the records are on that
 // disk too, their reserve does so.
-func (d *directory) followDisk(folder string, measure func() driver.MetastoreDisk) error {
+func (d *directory) followDisk(folder string, measure func() meta.Disk) error {
 	s := d.server
 	shared, err := datadir.ShareDisk(s.dir, folder)
 	if s.cluster.Objects == nil || !shared {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"nova/cmd/internal/defaults"
+	"nova/internal/shipped"
 	"nova/prod/daemon"
 	"nova/prod/datadir"
 	"nova/prod/meta/pebble"
@@ -32,7 +32,7 @@ func (d *directory) startPebble(ctx context.Context, socket url.URL, log *slog.L
 		Exit: func(cause error) { exitAtOnce(log, explainPebble(s.dir, cause)) },
 	}
 	if d.engine == datadir.WithEtcd {
-		if err := datadir.Convert(ctx, s.dir, defaults.Prefix, config); err != nil {
+		if err := datadir.Convert(ctx, s.dir, shipped.EtcdPrefix, config); err != nil {
 			return err
 		}
 	}
@@ -52,7 +52,7 @@ func (d *directory) startPebble(ctx context.Context, socket url.URL, log *slog.L
 			log.Warn("the metastore was not closed cleanly", "err", err)
 		}
 	})
-	d.pebble, d.Etcd, d.Prefix = db, []string{socket.String()}, defaults.Prefix // The console uses the socket.
+	d.pebble, d.Etcd, d.Prefix = db, []string{socket.String()}, shipped.EtcdPrefix // The console uses the socket.
 	d.adopt = sync.OnceValue(func() error { return d.adoptPebble(socket, log, undo) })
 	if d.engine != datadir.WithEtcd { // A start that is refused leaves such a directory to its earlier release.
 		if err := d.adopt(); err != nil {
@@ -84,7 +84,7 @@ func (d *directory) adoptPebble(socket url.URL, log *slog.Logger, undo *cleanup)
 	if err != nil {
 		return fmt.Errorf("open the socket for the operators' commands: %w", err)
 	}
-	undo.add(etcdsocket.Serve(listener, d.pebble, defaults.Prefix).Close)
+	undo.add(etcdsocket.Serve(listener, d.pebble, shipped.EtcdPrefix).Close)
 	// Closing the socket removes whichever one is at its path.
 	undo.add(func() { d.exitIfLost(log) })
 	return nil

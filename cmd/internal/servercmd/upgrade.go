@@ -8,7 +8,7 @@ import (
 
 	"nova/cmd/internal/cmdio"
 	"nova/cmd/internal/connect"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/daemon"
 	"nova/prod/server"
 )
@@ -36,7 +36,7 @@ func afterUpgrade(ctx context.Context, c *cmdio.Call, cl *connect.ClusterFlags, 
 			said = time.Now()
 		}
 		p.unready(server.NeedsUpgrade)
-		if err := wait.Sleep(ctx, lookForUpgrade); err != nil {
+		if err := retry.Sleep(ctx, lookForUpgrade); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nova/core"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/daemon"
 )
 
@@ -50,7 +50,7 @@ func (d *demo) audit(ctx context.Context) error {
 	lives.Go(func() error { return d.runSmallStreams(ctx) })
 	// As soon as there is work to interrupt, one auditor is killed, and another started.
 	for begun := time.Now(); time.Since(begun) < 5*time.Second+duration(d.link.slack()) && d.tally.Of(core.NoteAnnounced) < 2; {
-		if err := wait.Sleep(ctx, 5*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return errors.Join(err, lives.Wait())
 		}
 	}
@@ -102,7 +102,7 @@ func (d *demo) keepReading(ctx context.Context) error {
 				return nil
 			}
 			d.passes.Add(1)
-			if wait.Sleep(ctx, max(time.Since(began), 50*time.Millisecond)) != nil {
+			if retry.Sleep(ctx, max(time.Since(began), 50*time.Millisecond)) != nil {
 				return nil
 			}
 		}
@@ -144,7 +144,7 @@ func (d *demo) waitDrained(ctx context.Context, auditors []*daemon.Auditor) erro
 			d.addFailure("no progress for %v, and markers remain: %s", patience, left)
 			return nil
 		}
-		if err := wait.Sleep(ctx, 100*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 	"nova/core"
 	"nova/internal/remedy"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/store"
 )
 
@@ -73,7 +73,7 @@ const emptyWithin = 2 * time.Minute
 func (f *folder) remove(ctx context.Context, requestLife time.Duration) error {
 	ctx, quiet := context.WithoutCancel(ctx), time.Now().Add(requestLife)
 	_ = f.empty(ctx) // The second pass reports what is left.
-	_ = wait.Sleep(ctx, time.Until(quiet))
+	_ = retry.Sleep(ctx, time.Until(quiet))
 	if err := f.empty(ctx); err != nil {
 		return fmt.Errorf("the demo's objects or unfinished uploads may be left in %s (%w). %s", f.url(), err, f.howToRemove())
 	}

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nova/core/serve"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 )
@@ -70,7 +70,7 @@ func readPatiently(ctx context.Context, from uint64, read func(from uint64) (uin
 		if next > from {
 			from, moved = next, time.Now()
 		}
-		if !isUnanswered(err) || time.Since(moved) > waitAtMost || wait.Sleep(ctx, 100*time.Millisecond) != nil {
+		if !isUnanswered(err) || time.Since(moved) > waitAtMost || retry.Sleep(ctx, 100*time.Millisecond) != nil {
 			return from, err
 		}
 	}
@@ -97,7 +97,7 @@ func (d *demo) waitAbsorbed(ctx context.Context, in *input) error {
 		if err != nil && (!isUnanswered(err) || time.Now().After(deadline)) {
 			return err
 		}
-		if err := wait.Sleep(ctx, 20*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/daemon"
 )
 
@@ -163,7 +163,7 @@ func (d *demo) ageRecords(ctx context.Context) error {
 	if err := d.session.SetPolicy(ctx, in.id, maxAge, format.Timestamps{}); err != nil {
 		return err
 	}
-	if err := wait.Sleep(ctx, time.Duration(maxAge/4)*time.Millisecond); err != nil {
+	if err := retry.Sleep(ctx, time.Duration(maxAge/4)*time.Millisecond); err != nil {
 		return err
 	}
 	young := d.smallInput(in.name, in.class, old+text("this line is young", 100))
@@ -241,7 +241,7 @@ func (d *demo) waitFor(ctx context.Context, what string, holds func() (bool, err
 			all, _ := d.cluster.Markers(ctx)
 			return fmt.Errorf("waited %v for %s; remaining markers: %s", patience, what, listMarkers(all))
 		}
-		if err := wait.Sleep(ctx, 20*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nova/cmd/internal/defaults"
 	"nova/cmd/internal/upgrade"
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/shipped"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/journal"
@@ -43,10 +43,10 @@ type Config struct {
 }
 
 // Buckets are the S3 buckets of a local cluster, by class.
-var Buckets = defaults.Buckets
+var Buckets = shipped.Buckets
 
 // Prefix is where a local cluster lives in its etcd.
-const Prefix = defaults.Prefix
+const Prefix = shipped.EtcdPrefix
 
 // A cluster in a data directory records what its machines do, so that a failure can be looked at
 // afterwards: in the directory JournalDir, in at most JournalCap bytes.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/wait"
+	"nova/internal/retry"
 	"nova/prod/daemon"
 	"nova/prod/datadir"
 	"nova/prod/embedded"
@@ -35,7 +35,7 @@ const dyingWithin = 5 * time.Second
 func start(ctx context.Context, c embedded.Config) (*embedded.Stack, error) {
 	for deadline := time.Now().Add(dyingWithin); ; {
 		s, err := embedded.Start(ctx, c)
-		if !errors.Is(err, embedded.ErrLocked) || time.Now().After(deadline) || wait.Sleep(ctx, 100*time.Millisecond) != nil {
+		if !errors.Is(err, embedded.ErrLocked) || time.Now().After(deadline) || retry.Sleep(ctx, 100*time.Millisecond) != nil {
 			return s, err
 		}
 	}

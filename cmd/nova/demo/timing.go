@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/retry"
 	"nova/internal/shipped"
-	"nova/internal/wait"
 )
 
 // link is what a probe has found out about the way to a store. The zero value is the embedded S3.
@@ -50,7 +50,7 @@ func (f *folder) probe(ctx context.Context) (l link, _ error) {
 			return l, fmt.Errorf("the answers of %s have no date, and auditors delete nothing until they can compare the clocks: check the store and any proxy before it", f.url())
 		}
 		l.ahead += ahead
-		if err := wait.Sleep(ctx, probePause); err != nil {
+		if err := retry.Sleep(ctx, probePause); err != nil {
 			return l, err
 		}
 	}

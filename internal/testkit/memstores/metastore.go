@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/sim/world"
 )
 
@@ -28,7 +28,7 @@ type Database struct {
 type Endpoint interface {
 	// World has the metastore that answers now.
 	World() *world.World
-	// Connection numbers the current connection; see driver.MayUseConnection.
+	// Connection numbers the current connection; see meta.MayUseConnection.
 	Connection() uint64
 	// Apply lands a request that was sent over a connection.
 	Apply(connection uint64, op core.Op, at world.When) core.Reply
@@ -38,7 +38,7 @@ type Endpoint interface {
 	SessionName() string
 }
 
-var _ driver.MeasuredDatabase = (*Database)(nil)
+var _ meta.MeasuredDatabase = (*Database)(nil)
 
 // ErrLost is the error of a request that was lost, or whose answer was.
 var ErrLost = errors.New("the network lost it")
@@ -63,7 +63,7 @@ func (d *Database) CallAnd(ctx context.Context, op core.Op, lease string, also f
 	}
 	var connection uint64
 	d.Model.Locked(func() { connection, d.Model.Asked = d.Endpoint.Connection(), d.Model.Asked+1 })
-	if !driver.MayUseConnection(ctx, connection) {
+	if !meta.MayUseConnection(ctx, connection) {
 		return unknown, ErrLost
 	}
 	key := op.Key
@@ -110,7 +110,7 @@ func (d *Database) CallAnd(ctx context.Context, op core.Op, lease string, also f
 	}
 }
 
-// Rows reads a page; see driver.Database.
+// Rows reads a page; see meta.Database.
 func (d *Database) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
 	kept := true
 	d.Model.Locked(func() {
@@ -145,13 +145,13 @@ func (d *Database) page(ctx context.Context, rev int64, from, end string, limit 
 	return r, nil
 }
 
-// Count counts rows; see driver.Database.
+// Count counts rows; see meta.Database.
 func (d *Database) Count(ctx context.Context, from, end string) (int64, error) {
 	r, err := d.page(ctx, 0, from, end, 1<<30)
 	return int64(len(r.Rows)), err
 }
 
-// Space reports how full the metastore is; see driver.MeasuredDatabase.
+// Space reports how full the metastore is; see meta.MeasuredDatabase.
 func (d *Database) Space(context.Context) (_ uint64, space core.Space, alarm bool, err error) {
 	const quota = 100 << 20
 	if d.Faults.Meets(MetastoreDown, "") {
@@ -162,14 +162,14 @@ func (d *Database) Space(context.Context) (_ uint64, space core.Space, alarm boo
 	return 0, space, alarm, nil
 }
 
-// History returns the revisions that can be read; see driver.MeasuredDatabase.
+// History returns the revisions that can be read; see meta.MeasuredDatabase.
 func (d *Database) History(ctx context.Context, _ int64) (oldest, newest int64, err error) {
 	r, err := d.page(ctx, 0, "a", "a\x00", 1)
 	return max(r.Rev-KeptRevisions, 1), r.Rev, err
 }
 
-// Session begins a session; see driver.Database.
-func (d *Database) Session(ttl core.Ms, _ *slog.Logger) (driver.Session, error) {
+// Session begins a session; see meta.Database.
+func (d *Database) Session(ttl core.Ms, _ *slog.Logger) (meta.Session, error) {
 	return d.NewSession(ttl), nil
 }
 

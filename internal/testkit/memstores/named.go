@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/revisions"
+	"nova/prod/meta"
 )
 
 // namedHistory is the default of --etcd-history.
@@ -18,7 +18,7 @@ type NamedRevisions struct {
 	OldPages, OldBackupPages int
 
 	violated func(string)
-	kept     *revisions.Kept
+	kept     *meta.KeptRevisions
 	named    map[int64]bool // at any time
 	ofBackup map[int64]bool
 }
@@ -26,7 +26,7 @@ type NamedRevisions struct {
 // NewNamedRevisions returns a set for all clients of one metastore. It calls violated, under the lock of the Model,
 // for a read at a revision that was never kept. A refusal alone would not show that bug, since callers retry.
 func NewNamedRevisions(violated func(what string)) *NamedRevisions {
-	return &NamedRevisions{violated: violated, kept: revisions.NewKept(namedHistory), named: map[int64]bool{}, ofBackup: map[int64]bool{}}
+	return &NamedRevisions{violated: violated, kept: meta.NewKeptRevisions(namedHistory), named: map[int64]bool{}, ofBackup: map[int64]bool{}}
 }
 
 // name keeps the revision of a first page.
@@ -39,7 +39,7 @@ func (n *NamedRevisions) name(revision int64) {
 
 // noteWrite keeps the revision of a transaction that has begun a backup.
 func (n *NamedRevisions) noteWrite(txn []core.Write, r core.Reply) {
-	if n != nil && r.Outcome == core.OK && revisions.BeginsBackup(txn) {
+	if n != nil && r.Outcome == core.OK && meta.BeginsBackup(txn) {
 		n.kept.Backup(r.Rev, time.Now())
 		n.ofBackup[r.Rev] = true
 	}

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/sim/world"
 )
 
@@ -52,7 +52,7 @@ func (t *Table) Snapshot() (rollBack func()) {
 
 func (t *Table) send(ctx context.Context, name string, effect func(*connection) core.Reply) (core.Reply, error) {
 	c := t.current.Load()
-	if !driver.MayUseConnection(ctx, c.number) {
+	if !meta.MayUseConnection(ctx, c.number) {
 		return core.Reply{Outcome: core.Unknown}, ErrLost
 	}
 	reply, err := t.call.send(ctx, "meta "+name, func() core.Reply {
@@ -67,11 +67,11 @@ func (t *Table) send(ctx context.Context, name string, effect func(*connection) 
 	return reply, err
 }
 
-func (t *Table) Session(core.Ms, *slog.Logger) (driver.Session, error)  { return t, nil }
+func (t *Table) Session(core.Ms, *slog.Logger) (meta.Session, error)    { return t, nil }
 func (t *Table) Close(context.Context) error                            { return nil }
 func (t *Table) Watch(ctx context.Context, _, _ string, _ func(string)) { <-ctx.Done() }
 
-// Get implements driver.Metastore.
+// Get implements meta.Metastore.
 func (t *Table) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	replies, keys := make([]core.Reply, len(keys)), slices.Clone(keys)
 	failed, err := t.send(ctx, "read "+keys[0], func(c *connection) core.Reply {
@@ -86,17 +86,17 @@ func (t *Table) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	return replies, nil
 }
 
-// Scan implements driver.Metastore.
+// Scan implements meta.Metastore.
 func (t *Table) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	return t.send(ctx, "read "+from, func(c *connection) core.Reply { return c.apply(core.Scan(from, end, limit)) })
 }
 
-// Txn implements driver.Metastore.
+// Txn implements meta.Metastore.
 func (t *Table) Txn(ctx context.Context, writes []core.Write) (core.Reply, error) {
 	return t.send(ctx, "write "+writes[0].Version.Key, func(c *connection) core.Reply { return c.apply(core.Txn(writes...)) })
 }
 
-// Rows implements driver.Database.
+// Rows implements meta.Database.
 func (t *Table) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
 	return t.send(ctx, "read "+from, func(c *connection) core.Reply {
 		at := cmp.Or(rev, c.Meta.Rev())
@@ -106,7 +106,7 @@ func (t *Table) Rows(ctx context.Context, rev int64, from, end string, limit int
 	})
 }
 
-// Count implements driver.Database.
+// Count implements meta.Database.
 func (t *Table) Count(ctx context.Context, from, end string) (int64, error) {
 	page, err := t.Rows(ctx, 0, from, end, 1<<30)
 	return int64(len(page.Rows)), err

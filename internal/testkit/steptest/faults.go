@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // Mode is what a fault does to a call. A fault lasts for some steps, however long they take.
@@ -133,7 +133,7 @@ func Call[R any](ctx context.Context, c *Case, name string, effect func() R) (no
 			}
 		}
 		if c.Latency > 0 {
-			_ = wait.Sleep(ctx, c.Latency) // Its error is that of ctx.
+			_ = retry.Sleep(ctx, c.Latency) // Its error is that of ctx.
 		}
 		if mode == lost {
 			return ErrFault

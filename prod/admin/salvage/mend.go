@@ -10,7 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/prod/daemon/internal/scan"
+	"nova/prod/meta"
 )
 
 // MendOptions say how far Mend goes.
@@ -53,7 +53,7 @@ func originOf(o keys.Settled) origin { return origin{o.Stream, o.Inc} }
 func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 	damaged := map[string]*format.DamagedRecords{} // by object
 	from, end := keys.DamagedRecordsRange()
-	if _, err := scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
+	if _, err := meta.ScanRows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
 		if d, err := format.DecodeDamagedRecords(r.Val); err == nil { // nova verify reports the others.
 			damaged[d.Object] = &d
 		}
@@ -146,7 +146,7 @@ func (m *mender) reapPutBack(ctx context.Context, t *target, chunks []chunkCopy)
 		return nil, nil
 	}
 	from, end := keys.RefRange(own.Stream, t.of.watermark)
-	_, err = scan.Rows(ctx, m.Meta, 0, from, end, func(r core.Row) error {
+	_, err = meta.ScanRows(ctx, m.Meta, 0, from, end, func(r core.Row) error {
 		ref, err := plan.DecodeRefRow(r)
 		for _, e := range ref.Entries {
 			other := plan.ObjectOf(own.Bucket, own.Stream, &e)

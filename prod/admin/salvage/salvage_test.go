@@ -15,18 +15,19 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // rig is a cluster that loses the bucket "old". Its stream has one record, in slot 0 of star s.
 type rig struct {
 	Cluster
-	driver.Database // only Rows is called
-	mu              sync.Mutex
-	rows            map[string]string
-	objects         map[string]string          // of the bucket "new"
-	answers         map[core.Kind]core.Outcome // instead of the true ones
-	replaced        bool                       // a ref was written
-	hideSlots       bool                       // from listings, as if they were newer
+	meta.Database // only Rows is called
+	mu            sync.Mutex
+	rows          map[string]string
+	objects       map[string]string          // of the bucket "new"
+	answers       map[core.Kind]core.Outcome // instead of the true ones
+	replaced      bool                       // a ref was written
+	hideSlots     bool                       // from listings, as if they were newer
 }
 
 var (
@@ -47,7 +48,7 @@ func newRig(t *testing.T, ref *format.Ref, body string) *rig {
 		keys.Ref(1, ref.End-1): ref.Encode(),
 		keys.ChainHead("s", 1): format.ChainHead{State: format.ChainSettled, Checkpoint: 1, Cut: 1}.Encode(),
 	}}
-	driver, err := driver.New(driver.Options{Dials: dials, Meta: struct{ driver.Metastore }{}, // The rig answers in their place.
+	driver, err := driver.New(driver.Options{Dials: dials, Meta: struct{ meta.Metastore }{}, // The rig answers in their place.
 		Stores: map[core.Store]driver.ObjectStore{"new": struct{ driver.ObjectStore }{}}, Interceptor: r})
 	if err != nil {
 		t.Fatal(err)

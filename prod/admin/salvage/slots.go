@@ -10,7 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/prod/daemon/internal/scan"
+	"nova/prod/meta"
 )
 
 // slotSurvey finds the records in slots that are lost with one bucket.
@@ -103,7 +103,7 @@ func (s *slotSurvey) provenEnd(ctx context.Context, ch *chain) (end uint64, err 
 		return ch.Cut, nil
 	}
 	key := keys.DueDenorm(keys.ShardOfChain(ch.Star, ch.Epoch, s.Env.Dials.Shards), ch.Star, ch.Epoch, ch.Checkpoint)
-	_, err = scan.Rows(ctx, s.Meta, 0, key, key+"\x00", func(r core.Row) error {
+	_, err = meta.ScanRows(ctx, s.Meta, 0, key, key+"\x00", func(r core.Row) error {
 		if marker, err := format.DecodeBatchMarker(r.Val); err == nil { // A damaged one proves nothing.
 			end = marker.End()
 		}

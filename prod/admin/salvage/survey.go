@@ -13,13 +13,13 @@ import (
 	"nova/core/protocol"
 	"nova/internal/remedy"
 	"nova/internal/sizes"
-	"nova/prod/daemon/internal/scan"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // Cluster is a cluster without the bucket in question.
 type Cluster struct {
-	Meta   driver.Database
+	Meta   meta.Database
 	Driver *driver.Driver
 	Env    *core.Env    // its home is the one that remains
 	Stores []core.Store // that remain, and answer
@@ -88,7 +88,7 @@ type stream struct {
 // eachRef calls f for the refs of one kind of every live stream.
 func (c *Cluster) eachRef(ctx context.Context, kind format.RowKind, f func(*stream, *plan.RefRow) error) error {
 	from, end := keys.RefsRange()
-	_, err := scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
+	_, err := meta.ScanRows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
 		ref, err := plan.DecodeRefRow(r)
 		if err != nil {
 			return fmt.Errorf("%w: see %s", err, c.Spell.Command("nova verify"))
@@ -106,7 +106,7 @@ func (c *Cluster) eachRef(ctx context.Context, kind format.RowKind, f func(*stre
 func (c *Cluster) readStreams(ctx context.Context) error {
 	c.streams = map[uint64]*stream{}
 	from, end := keys.StreamsRange()
-	if _, err := scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
+	if _, err := meta.ScanRows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
 		id, err := keys.ParseStream(r.Key)
 		if s, _ := format.DecodeStream(r.Val); err == nil && !s.Deleted { // A damaged one counts as live.
 			c.streams[id] = &stream{Stream: s, id: id}
@@ -116,7 +116,7 @@ func (c *Cluster) readStreams(ctx context.Context) error {
 		return err
 	}
 	from, end = keys.TrimsRange()
-	_, err := scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
+	_, err := meta.ScanRows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
 		if id, err := keys.ParseTrim(r.Key); err == nil && c.streams[id] != nil {
 			c.streams[id].watermark, _ = format.DecodeNumber(r.Val) // A damaged one hides nothing.
 		}
@@ -152,7 +152,7 @@ type chain struct {
 func (c *Cluster) readChains(ctx context.Context) (all []chain, err error) {
 	var constants format.ChainConst // A chain's constants come before its head.
 	from, end := keys.ChainsRange()
-	_, err = scan.Rows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
+	_, err = meta.ScanRows(ctx, c.Meta, 0, from, end, func(r core.Row) error {
 		star, epoch, part, err := keys.ParseChain(r.Key)
 		var head format.ChainHead
 		switch part {

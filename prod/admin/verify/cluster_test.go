@@ -13,6 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/backlog"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // stored is a cluster in maps, which a test may change between checks.
@@ -70,7 +71,7 @@ func (s sorted) page(from, end string, limit int) (page []string, more bool) {
 }
 
 type storedRows struct {
-	driver.Database
+	meta.Database
 	sorted
 }
 

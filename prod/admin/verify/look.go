@@ -14,7 +14,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/restore"
-	"nova/prod/daemon/internal/scan"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
@@ -137,12 +137,12 @@ func (l *look) listUploads() error {
 // beside their refs, because these two rows say which spans of a ref are live.
 func (l *look) readRows() (err error) {
 	refs, refsEnd := keys.RefsRange()
-	if l.revision, err = scan.Rows(l.ctx, l.c.Meta, 0, "", refs, l.addRow); err != nil {
+	if l.revision, err = meta.ScanRows(l.ctx, l.c.Meta, 0, "", refs, l.addRow); err != nil {
 		return err
 	}
 	l.options.Position.Revision = cmp.Or(l.options.Position.Revision, l.revision)
 	l.descriptors, l.watermarks = l.column(keys.StreamsRange()), l.column(keys.TrimsRange())
-	if _, err = scan.Rows(l.ctx, l.c.Meta, l.revision, refs, refsEnd, l.addRef); err != nil {
+	if _, err = meta.ScanRows(l.ctx, l.c.Meta, l.revision, refs, refsEnd, l.addRef); err != nil {
 		return err
 	}
 	for _, c := range []*column{&l.descriptors, &l.watermarks} {
@@ -153,7 +153,7 @@ func (l *look) readRows() (err error) {
 	streams, streamsEnd := keys.StreamsRange()
 	trims, trimsEnd := keys.TrimsRange()
 	for _, r := range [][2]string{{refsEnd, streams}, {streamsEnd, trims}, {trimsEnd, backup.EndKey}} {
-		if _, err = scan.Rows(l.ctx, l.c.Meta, l.revision, r[0], r[1], l.addRow); err != nil {
+		if _, err = meta.ScanRows(l.ctx, l.c.Meta, l.revision, r[0], r[1], l.addRow); err != nil {
 			return err
 		}
 	}
@@ -188,7 +188,7 @@ func (l *look) addRowWithFooters(r core.Row, footers int64) error {
 		l.judgeOfOthers = law.NewJudge(&l.c.Dials, &l.c.Stores, nil)
 	}
 	l.judgeOfOthers.Apply(law.Change{Kind: law.RowPut, Row: r})
-	if l.otherRows++; l.otherRows == scan.PageRows {
+	if l.otherRows++; l.otherRows == meta.PageRows {
 		l.judgeOthers()
 	}
 	return nil
@@ -253,12 +253,12 @@ func (l *look) beginStream(id uint64, text string) error {
 // column is the rows of one kind, of which each stream has one. They are read in step with the
 // streams' refs.
 type column struct {
-	pages scan.Pages
+	pages meta.Pages
 	rows  []core.Row
 }
 
 func (l *look) column(from, end string) column {
-	return column{pages: scan.NewPages(l.c.Meta, l.revision, from, end)}
+	return column{pages: meta.NewPages(l.c.Meta, l.revision, from, end)}
 }
 
 // rowOfKey returns the row of a key, or an empty one, and adds every row up to there to the look.

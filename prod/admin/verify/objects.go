@@ -15,7 +15,7 @@ import (
 	"nova/core/format"
 	"nova/core/law"
 	"nova/internal/sizes"
-	"nova/prod/daemon/internal/scan"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
@@ -174,7 +174,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // checksumOf is the CRC-32C of bytes [off, off+n) of an object; see law.Checksum.
 func (s *checksummer) checksumOf(o core.Obj, off, n int64) (uint32, bool) {
 	var err error
-	for try := 0; try < scan.Tries && s.ctx.Err() == nil && s.failed == nil; try++ {
+	for try := 0; try < meta.ScanTries && s.ctx.Err() == nil && s.failed == nil; try++ {
 		var crc uint32
 		crc, err = s.tryChecksum(o, off, n)
 		if err == nil {

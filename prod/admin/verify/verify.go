@@ -17,12 +17,13 @@ import (
 	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
 // Cluster is what Verify reads.
 type Cluster struct {
-	Meta     driver.Database
+	Meta     meta.Database
 	Objects  map[core.Store]driver.ObjectStore // the stores themselves, without caches before them
 	Dials    core.Dials
 	Stores   core.Stores

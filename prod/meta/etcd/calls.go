@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // leaderWait is how long a call is repeated while there is no leader. etcd would hold it as long.
@@ -53,7 +53,7 @@ func (m *monitor) interceptCall(ctx context.Context, method string, req, reply a
 // ifCallerAllows asks the caller once a connection is chosen, which may be long after the call began.
 func (m *monitor) ifCallerAllows(ctx context.Context, r route) route {
 	return func(connected []string) []string {
-		if !driver.MayUseConnection(ctx, m.connection.Load()) {
+		if !meta.MayUseConnection(ctx, m.connection.Load()) {
 			return nil
 		}
 		return r(connected)

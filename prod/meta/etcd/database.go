@@ -13,7 +13,7 @@ import (
 
 	"nova/core"
 	"nova/internal/remedy"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // Database holds the rows of one cluster in etcd. Their keys begin with Prefix, for example
@@ -23,17 +23,17 @@ type Database struct {
 	Prefix string
 }
 
-var _ driver.MeasuredDatabase = Database{}
+var _ meta.MeasuredDatabase = Database{}
 
-// Session begins a session; see driver.Database.
-func (d Database) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
+// Session begins a session; see meta.Database.
+func (d Database) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {
 	return Open(Config{Client: d.Client, Prefix: d.Prefix, SessionTTL: ttl, Log: log})
 }
 
 // pages is shared by all sessions and databases of the process, most of which are short-lived.
 var pages pager
 
-// Rows reads a page of rows; see driver.Database.
+// Rows reads a page of rows; see meta.Database.
 func (d Database) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
 	if limit < 1 || end != "" && end <= from {
 		return core.Reply{Outcome: core.Refused}, fmt.Errorf("scan [%s, %s) for %d rows: the range is empty, or the limit is below 1", from, end, limit)
@@ -71,7 +71,7 @@ func (d Database) rowsOf(kvs []*mvccpb.KeyValue) []core.Row {
 	return rows
 }
 
-// Count counts rows; see driver.Database.
+// Count counts rows; see meta.Database.
 func (d Database) Count(ctx context.Context, from, end string) (int64, error) {
 	resp, err := d.Client.Get(ctx, d.Prefix+from, clientv3.WithRange(d.rangeEnd(end)), clientv3.WithCountOnly())
 	if err != nil {

@@ -13,25 +13,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/status"
+
+	"nova/prod/meta"
 )
-
-// Member is one member of etcd, by its own account.
-type Member struct {
-	Name    string   `json:"name"`
-	Address string   `json:"address"` // at which it answered, or should have
-	Answers bool     `json:"answers"`
-	Leads   bool     `json:"leads"`
-	Problem string   `json:"problem,omitempty"` // why it does not answer
-	Alarms  []string `json:"alarms,omitempty"`
-	Bytes   int64    `json:"bytes"`  // of its database, as a file; 0 if the member does not tell
-	InUse   int64    `json:"in_use"` // of these
-	Quota   int64    `json:"quota"`  // with so many bytes it is full
-	// Engine is PebbleVersion if the member is no etcd. InUse then counts the rows before compression, and may exceed Bytes.
-	Engine string `json:"engine,omitempty"`
-}
-
-// PebbleVersion is the version that nova serve reports on its socket if its metastore is Pebble.
-const PebbleVersion = "pebble"
 
 // healthWithin bounds what one member is waited for.
 const healthWithin = 3 * time.Second
@@ -40,10 +24,10 @@ const healthWithin = 3 * time.Second
 // the others alone, and is not reached, is left out if none of the others is reached at the
 // address that it tells: from here, such addresses lead nowhere. The error says that no
 // member answers.
-func (d Database) Health(ctx context.Context) ([]Member, error) {
+func (d Database) Health(ctx context.Context) ([]meta.Member, error) {
 	first, cancel := context.WithTimeout(ctx, healthWithin)
 	defer cancel()
-	h := healthCheck{client: d.Client, members: map[uint64]*Member{}}
+	h := healthCheck{client: d.Client, members: map[uint64]*meta.Member{}}
 	addresses := d.Client.Endpoints()
 	if len(addresses) == 0 {
 		addresses = []string{""} // a server in this process
@@ -67,7 +51,9 @@ func (d Database) Health(ctx context.Context) ([]Member, error) {
 	for _, m := range h.members {
 		members = append(members, *m)
 	}
-	slices.SortFunc(members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address)) })
+	slices.SortFunc(members, func(a, b meta.Member) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address))
+	})
 	return members, nil
 }
 
@@ -75,8 +61,8 @@ type healthCheck struct {
 	client *clientv3.Client
 
 	mu      sync.Mutex
-	members map[uint64]*Member // that answer
-	silent  []Member
+	members map[uint64]*meta.Member // that answer
+	silent  []meta.Member
 }
 
 // ask asks the member at an address.
@@ -88,15 +74,15 @@ func (h *healthCheck) ask(ctx context.Context, id uint64, address string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err != nil {
-		h.silent = append(h.silent, Member{Name: fmt.Sprintf("%x", id), Address: address, Problem: plainError(err)})
+		h.silent = append(h.silent, meta.Member{Name: fmt.Sprintf("%x", id), Address: address, Problem: plainError(err)})
 		return
 	}
-	h.members[r.Header.MemberId] = &Member{
+	h.members[r.Header.MemberId] = &meta.Member{
 		Name: fmt.Sprintf("%x", r.Header.MemberId), Address: address, Answers: true, Leads: r.Leader == r.Header.MemberId,
 		Alarms: r.Errors, Bytes: r.DbSize, InUse: r.DbSizeInUse, Quota: r.DbSizeQuota,
 	}
-	if r.Version == PebbleVersion {
-		h.members[r.Header.MemberId].Engine = PebbleVersion
+	if r.Version == meta.PebbleVersion {
+		h.members[r.Header.MemberId].Engine = meta.PebbleVersion
 	}
 }
 
@@ -148,7 +134,7 @@ func (h *healthCheck) askOthers(ctx context.Context, known []*etcdserverpb.Membe
 		h.silent = nil
 	}
 	for _, s := range named { // an address that is in the flags has to answer
-		if !slices.ContainsFunc(h.silent, func(m Member) bool { return m.Address == s.Address }) {
+		if !slices.ContainsFunc(h.silent, func(m meta.Member) bool { return m.Address == s.Address }) {
 			s.Name = ""
 			h.silent = append(h.silent, s)
 		}

@@ -37,7 +37,7 @@ const (
 // Either would hold calls until etcd's own timeout of seven seconds.
 type monitor struct {
 	log *slog.Logger
-	// connection counts the connections that were made while there was none; see driver.MayUseConnection.
+	// connection counts the connections that were made while there was none; see meta.MayUseConnection.
 	connection atomic.Uint64
 
 	mu      sync.Mutex

@@ -7,12 +7,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
-var _ driver.MultiScanner = (*Store)(nil)
+var _ meta.MultiScanner = (*Store)(nil)
 
-// ScanMany reads several ranges in one transaction; see driver.MultiScanner.
+// ScanMany reads several ranges in one transaction; see meta.MultiScanner.
 func (s *Store) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
 	d := Database{s.client, s.prefix}
 	ops := make([]clientv3.Op, len(scans))

@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // Config says how the metastore is reached.
@@ -26,7 +26,7 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Store is a metastore with a session. It implements driver.Session. All methods may be
+// Store is a metastore with a session. It implements meta.Session. All methods may be
 // called from many goroutines.
 type Store struct {
 	client  *clientv3.Client
@@ -35,7 +35,7 @@ type Store struct {
 	session *session
 }
 
-var _ driver.Session = (*Store)(nil)
+var _ meta.Session = (*Store)(nil)
 
 // Open makes a store. No request is sent yet: the first leased row takes the session's
 // lease.

@@ -22,7 +22,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // Config says where the rows are.
@@ -55,7 +55,7 @@ var ErrDamaged = errors.New("the files are damaged")
 
 var errClosed = errors.New("the metastore is closed")
 
-// Database implements driver.MeasuredDatabase.
+// Database implements meta.MeasuredDatabase.
 type Database struct {
 	config   Config
 	pebble   *pebble.DB
@@ -72,7 +72,7 @@ type Database struct {
 	writing sync.WaitGroup
 }
 
-var _ driver.MeasuredDatabase = (*Database)(nil)
+var _ meta.MeasuredDatabase = (*Database)(nil)
 
 // newDatabase opens the files.
 func newDatabase(c Config) (*Database, error) {
@@ -122,7 +122,7 @@ func (d *Database) Close() error {
 
 // admit says why a call may not begin.
 func admit(ctx context.Context) error {
-	if !driver.MayUseConnection(ctx, 1) {
+	if !meta.MayUseConnection(ctx, 1) {
 		return cmp.Or(ctx.Err(), errors.New("the process may not use the metastore now"))
 	}
 	return ctx.Err()

@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // LeastDiskBytes is the smallest disk of which the rows get a quarter, beside the reserve, the logs and a staging file.
@@ -39,13 +39,13 @@ func (d *Database) usage() (bytes, free int64) {
 }
 
 // Disk measures the disk that holds the store's folder.
-func (d *Database) Disk() driver.MetastoreDisk {
+func (d *Database) Disk() meta.Disk {
 	bytes, free := d.usage()
 	if bytes == 0 {
-		return driver.MetastoreDisk{}
+		return meta.Disk{}
 	}
 	files, _ := d.FileBytes() // The rest of the reserve still counts.
-	return driver.MetastoreDisk{
+	return meta.Disk{
 		Folder: d.config.Dir, Bytes: bytes, FreeBytes: free, FileBytes: files,
 		ReserveBytes: reserveBytes + reserveMemtables*d.memtableBytes + files/reserveShare,
 	}

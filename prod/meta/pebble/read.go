@@ -29,7 +29,7 @@ func (d *Database) read(ctx context.Context, f func(*view) error) error {
 	return f(v)
 }
 
-// Get implements driver.Metastore.
+// Get implements meta.Metastore.
 func (d *Database) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	replies := slices.Repeat([]core.Reply{{Outcome: core.Absent}}, len(keys))
 	err := d.read(ctx, func(v *view) error {
@@ -44,7 +44,7 @@ func (d *Database) Get(ctx context.Context, keys []string) ([]core.Reply, error)
 	return replies, nil
 }
 
-// Scan implements driver.Metastore. Unlike Rows, it does not keep its revision readable.
+// Scan implements meta.Metastore. Unlike Rows, it does not keep its revision readable.
 func (d *Database) Scan(ctx context.Context, from, end string, limit int) (page core.Reply, err error) {
 	if err := checkRange(from, end, limit); err != nil {
 		return core.Reply{Outcome: core.Refused}, err
@@ -59,7 +59,7 @@ func (d *Database) Scan(ctx context.Context, from, end string, limit int) (page 
 	return page, nil
 }
 
-// ScanMany implements driver.MultiScanner.
+// ScanMany implements meta.MultiScanner.
 func (d *Database) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
 	pages := make([]core.Reply, len(scans))
 	err := d.read(ctx, func(v *view) (err error) {
@@ -74,7 +74,7 @@ func (d *Database) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply,
 	return pages, nil
 }
 
-// Rows implements driver.Database. It reads the newest revision, one that it has named before, or that of a backup.
+// Rows implements meta.Database. It reads the newest revision, one that it has named before, or that of a backup.
 // Any other revision is Refused.
 func (d *Database) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
 	if err := checkRange(from, end, limit); err != nil {
@@ -126,7 +126,7 @@ func (d *Database) page(v *view, from, end string, limit int) (core.Reply, error
 	return page, err
 }
 
-// Count implements driver.Database. It walks the range.
+// Count implements meta.Database. It walks the range.
 func (d *Database) Count(ctx context.Context, from, end string) (rows int64, err error) {
 	err = d.read(ctx, func(v *view) error {
 		var stopped error

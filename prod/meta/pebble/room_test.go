@@ -19,7 +19,7 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/tier"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // smallDisk is a file system in memory whose writes fail once it is full.
@@ -287,7 +287,7 @@ func TestTheDiskIsMeasuredAtTheFolderAndLeavesTheQuotaAlone(t *testing.T) {
 	awaitIdle(db)
 	disk.leave(1 << 20)
 	_, space, _, err := db.Space(t.Context())
-	if got := db.Disk(); err != nil || space.Quota != db.config.Quota || got == (driver.MetastoreDisk{}) || got.Admit() == nil {
+	if got := db.Disk(); err != nil || space.Quota != db.config.Quota || got == (meta.Disk{}) || got.Admit() == nil {
 		t.Errorf("the space is %+v, and the disk %+v: %v", space, got, err)
 	}
 }

@@ -12,8 +12,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/revisions"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/meta/leases"
 )
 
@@ -37,10 +36,10 @@ type Session struct {
 	timer    *time.Timer // nil while the lease has no deadline
 }
 
-var _ driver.MultiScanner = (*Session)(nil)
+var _ meta.MultiScanner = (*Session)(nil)
 
-// Session implements driver.Database.
-func (d *Database) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
+// Session implements meta.Database.
+func (d *Database) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {
 	if ttl <= 0 {
 		return nil, fmt.Errorf("open the metastore: the session TTL must be more than 0, it is %d ms", ttl)
 	}
@@ -58,22 +57,22 @@ func (d *Database) newSession(ttl time.Duration, log *slog.Logger) *Session {
 	return &Session{db: d, ttl: ttl, log: cmp.Or(log, d.config.Log), rows: map[string]struct{}{}}
 }
 
-// Get implements driver.Metastore.
+// Get implements meta.Metastore.
 func (s *Session) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	return s.db.Get(ctx, keys)
 }
 
-// Scan implements driver.Metastore.
+// Scan implements meta.Metastore.
 func (s *Session) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	return s.db.Scan(ctx, from, end, limit)
 }
 
-// ScanMany implements driver.MultiScanner.
+// ScanMany implements meta.MultiScanner.
 func (s *Session) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
 	return s.db.ScanMany(ctx, scans)
 }
 
-// Txn implements driver.Metastore.
+// Txn implements meta.Metastore.
 func (s *Session) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
 	if slices.ContainsFunc(ws, isLeased) {
 		s.used.Store(true)
@@ -95,7 +94,7 @@ func (d *Database) txn(ctx context.Context, ws []core.Write, s *Session, log *sl
 		return unknown, err
 	}
 	// The caller may reuse its slice once ctx has ended, while the writer still reads it.
-	return d.submit(&request{ctx: ctx, txn: slices.Clone(ws), session: s, beginsBackup: revisions.BeginsBackup(ws)})
+	return d.submit(&request{ctx: ctx, txn: slices.Clone(ws), session: s, beginsBackup: meta.BeginsBackup(ws)})
 }
 
 // TTL is how long the lease lasts after a renewal.
@@ -144,7 +143,7 @@ func (s *Session) expire() {
 	}
 }
 
-// Close implements driver.Session.
+// Close implements meta.Session.
 func (s *Session) Close(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"nova/internal/revisions"
+	"nova/prod/meta"
 )
 
 // Errors of a read at a revision. Its outcome is Refused.
@@ -33,14 +33,14 @@ type views struct {
 	mu      sync.Mutex
 	current *view // nil once the store is closed
 	old     map[int64]*view
-	kept    *revisions.Kept // has the revisions of old, and perhaps the current one
+	kept    *meta.KeptRevisions // has the revisions of old, and perhaps the current one
 	expired time.Time
 	readers sync.WaitGroup
 }
 
 func (a *views) open(snapshot *pebble.Snapshot, s state, history time.Duration) {
 	a.current = &view{state: s, snapshot: snapshot, all: a, holders: 1}
-	a.old, a.kept = map[int64]*view{}, revisions.NewKept(history)
+	a.old, a.kept = map[int64]*view{}, meta.NewKeptRevisions(history)
 }
 
 // publish makes a commit visible.

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nova/internal/wait"
-	"nova/prod/driver"
+	"nova/internal/retry"
+	"nova/prod/meta"
 )
 
 // reconnectPause delays the failure of a call that gets no connection, so that retries do not spin.
@@ -24,7 +24,7 @@ const readOnlyFor = 3 * time.Second
 // run is one uninterrupted run of one copy of the data; see the table boot.
 type run struct {
 	token  int64
-	number uint64       // for driver.MayUseConnection
+	number uint64       // for meta.MayUseConnection
 	seen   atomic.Int64 // the highest revision in any answer
 }
 
@@ -63,7 +63,7 @@ type request struct {
 func (d *Database) call(ctx context.Context, l lane, r request) ([]row, error) {
 	return l.perform(ctx, func() ([]row, error) {
 		return d.send(true, r.priority, func(run uint64) (request, bool) {
-			return r, ctx.Err() == nil && driver.MayUseConnection(ctx, run)
+			return r, ctx.Err() == nil && meta.MayUseConnection(ctx, run)
 		})
 	})
 }
@@ -97,7 +97,7 @@ func (d *Database) send(repeatable bool, rank priority, admit func(run uint64) (
 	for try := 1; ; try++ {
 		c, err := d.pool.take(d.life, rank)
 		if err != nil {
-			_ = wait.Sleep(d.life, reconnectPause)
+			_ = retry.Sleep(d.life, reconnectPause)
 			return nil, err
 		}
 		known := d.run.Load()

@@ -3,7 +3,7 @@
 // Every request is one call of a function in schema.sql, outside any transaction block. So a frozen
 // process holds no lock, and a pooler in transaction mode works. Invariants:
 //   - Revisions are in the order of commits, because writers take turns under one lock.
-//   - A call runs only on the run of the server that driver.MayUseConnection was asked about.
+//   - A call runs only on the run of the server that meta.MayUseConnection was asked about.
 //   - A write whose outcome is unknown is neither repeated nor cancelled.
 package postgres
 
@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // Defaults of a Config.
@@ -49,7 +49,7 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Database implements driver.Database. While it is open, it ends expired leases and compacts.
+// Database implements meta.Database. While it is open, it ends expired leases and compacts.
 type Database struct {
 	config Config
 	name   string
@@ -73,7 +73,7 @@ type Database struct {
 	background sync.WaitGroup
 }
 
-var _ driver.MeasuredDatabase = (*Database)(nil)
+var _ meta.MeasuredDatabase = (*Database)(nil)
 
 // Open connects to the primary, and checks the server and the schema.
 func Open(ctx context.Context, c Config) (*Database, error) {

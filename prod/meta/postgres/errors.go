@@ -8,12 +8,12 @@ import (
 
 	"nova/core"
 	"nova/internal/remedy"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // Errors of Open that a caller may want to wait for, or to word itself.
 var (
-	ErrNoSchema    = remedy.MakeCluster.Errorf("%w", driver.ErrNoDatabase)
+	ErrNoSchema    = remedy.MakeCluster.Errorf("%w", meta.ErrNoDatabase)
 	ErrUnavailable = errors.New("no answer: check that the server runs, and its host and port")
 	ErrStandby     = errors.New("the server is a standby, or read-only: connect to the primary, list all hosts in the URL, or promote it")
 )

@@ -8,7 +8,7 @@ import (
 	"nova/core"
 	"nova/internal/testkit/pgtest"
 	"nova/internal/testkit/tier"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 func (c client) awaitProblem(words string) {
@@ -122,6 +122,6 @@ func TestLostTablesAreNoOutage(t *testing.T) {
 	for _, sql := range []string{"DROP SCHEMA nova CASCADE", "CREATE SCHEMA nova AUTHORIZATION nova"} {
 		s.SQL(sql)
 		_, err := c.Get(t.Context(), []string{"a"})
-		equal(t, "no database after "+sql, errors.Is(err, driver.ErrNoDatabase), true)
+		equal(t, "no database after "+sql, errors.Is(err, meta.ErrNoDatabase), true)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // The pause after a refused login doubles from firstPause to longestPause. Some poolers block an address
@@ -75,7 +75,7 @@ func (p *pool) add(ctx context.Context) (*conn, error) {
 // retry logs in with backoff until that is no longer refused. It goes on while no call needs a connection,
 // so that the report of the refusal ends with its cause.
 func (p *pool) retry() {
-	for pause := firstPause; wait.Sleep(p.life, pause*9/10+rand.N(pause/5)) == nil; pause = min(2*pause, p.pauseLimit()) {
+	for pause := firstPause; retry.Sleep(p.life, pause*9/10+rand.N(pause/5)) == nil; pause = min(2*pause, p.pauseLimit()) {
 		err := p.grow()
 		if isRefusal(err) {
 			if pause == firstPause {

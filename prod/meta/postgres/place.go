@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 // placeKey is the row that says where the tables were when MarkPlace was last called. It lies above the
@@ -104,7 +104,7 @@ const clusterLeases = `SET LOCAL enable_seqscan = off; SET LOCAL jit = off;
 // the leases of its original, but nobody renews them there.
 func (d *Database) IsInUse(ctx context.Context, within time.Duration) (bool, error) {
 	expiries := map[string]string{}
-	for end := time.Now().Add(within); ; _ = wait.Sleep(ctx, 200*time.Millisecond) {
+	for end := time.Now().Add(within); ; _ = retry.Sleep(ctx, 200*time.Millisecond) {
 		leases, err := d.inspect(ctx, d.reads, clusterLeases)
 		for _, l := range leases {
 			if before, known := expiries[l[0]]; known && before != l[1] {

@@ -18,7 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 const loginTakes = 10 * time.Millisecond
@@ -91,7 +91,7 @@ func (s *simulatedServer) login(ctx context.Context) (*conn, error) {
 	}
 	s.loginsEnd = time.Now().Add(max(takes, time.Until(s.loginsEnd)))
 	s.mu.Unlock()
-	_ = wait.Sleep(ctx, takes) // The pool notices its own end.
+	_ = retry.Sleep(ctx, takes) // The pool notices its own end.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if condition == works && len(s.open) >= s.limit {
@@ -239,7 +239,7 @@ func (s *simulatedServer) callUntilServed() {
 			s.pool.give(c)
 			return
 		}
-		_ = wait.Sleep(s.life, reconnectPause) // The loop notices the end.
+		_ = retry.Sleep(s.life, reconnectPause) // The loop notices the end.
 	}
 }
 

@@ -18,7 +18,7 @@ const countTimeout = time.Minute
 // afterAllKeys replaces the empty end of a range.
 var afterAllKeys = strings.Repeat("\xff", maxKey+1)
 
-// Get implements driver.Metastore.
+// Get implements meta.Metastore.
 func (s *session) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	var list array
 	for _, key := range keys {
@@ -35,12 +35,12 @@ func (s *session) Get(ctx context.Context, keys []string) ([]core.Reply, error) 
 	return replies, nil
 }
 
-// Scan implements driver.Metastore.
+// Scan implements meta.Metastore.
 func (s *session) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	return s.db.Rows(ctx, 0, from, end, limit)
 }
 
-// ScanMany implements driver.MultiScanner.
+// ScanMany implements meta.MultiScanner.
 func (s *session) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
 	rows, err := s.db.call(ctx, s.db.reads, scanRequest(scans))
 	if err != nil {
@@ -49,7 +49,7 @@ func (s *session) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, 
 	return pages(scans, rows), nil
 }
 
-// Rows implements driver.Database. A read at an old revision keeps that revision from being compacted.
+// Rows implements meta.Database. A read at an old revision keeps that revision from being compacted.
 func (d *Database) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
 	if limit < 1 || end != "" && end <= from {
 		return core.Reply{Outcome: core.Refused},
@@ -97,7 +97,7 @@ func pages(scans []core.Op, rows []row) []core.Reply {
 	return replies
 }
 
-// Count implements driver.Database. It walks the range.
+// Count implements meta.Database. It walks the range.
 func (d *Database) Count(ctx context.Context, from, end string) (int64, error) {
 	args := [][]byte{[]byte(from), []byte(cmp.Or(end, afterAllKeys))}
 	rows, err := d.call(ctx, d.counts, request{function: "count_rows", args: args, timeout: countTimeout})

@@ -10,7 +10,7 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/pgtest"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 const hour = core.Ms(3_600_000)
@@ -19,7 +19,7 @@ var quiet = slog.New(slog.DiscardHandler)
 
 // client is one process.
 type client struct {
-	driver.Session
+	meta.Session
 	db *Database
 	t  testing.TB
 }
@@ -64,7 +64,7 @@ func (c client) rows(rev int64) string {
 // trusting returns a context that admits only the current run, as the gate's does.
 func (c client) trusting() context.Context {
 	checked := c.db.run.Load().number
-	return driver.WithConnectionCheck(c.t.Context(), func(n uint64) bool { return n == checked })
+	return meta.WithConnectionCheck(c.t.Context(), func(n uint64) bool { return n == checked })
 }
 
 func must(t testing.TB, err error) {

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/wait"
-	"nova/prod/driver"
+	"nova/internal/retry"
+	"nova/prod/meta"
 )
 
 // leastTTL is that of a default etcd.
@@ -37,10 +37,10 @@ type session struct {
 	end  context.CancelFunc
 }
 
-var _ driver.MultiScanner = (*session)(nil)
+var _ meta.MultiScanner = (*session)(nil)
 
-// Session implements driver.Database.
-func (d *Database) Session(ttl core.Ms, log *slog.Logger) (driver.Session, error) {
+// Session implements meta.Database.
+func (d *Database) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {
 	if ttl <= 0 {
 		return nil, fmt.Errorf("open the metastore: the session TTL must be more than 0, it is %d ms", ttl)
 	}
@@ -60,7 +60,7 @@ func (s *session) useLease() bool {
 func (s *session) keepAlive() {
 	held := false
 	renewals := make(lane, 2) // One may be stuck in connecting.
-	for pause := s.ttl / 3; wait.Sleep(s.life, pause) == nil; {
+	for pause := s.ttl / 3; retry.Sleep(s.life, pause) == nil; {
 		renewed, err := s.renew(renewals)
 		if err != nil {
 			pause = min(s.ttl/10, renewAgainWithin)
@@ -82,7 +82,7 @@ func (s *session) renew(l lane) (renewed bool, err error) {
 	return err == nil && rows[0].number(1) > 0, err
 }
 
-// Close implements driver.Session. It takes the lane of writes, and so follows a leased put in flight.
+// Close implements meta.Session. It takes the lane of writes, and so follows a leased put in flight.
 func (s *session) Close(ctx context.Context) error {
 	s.end()
 	if !s.used.Swap(false) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 // repeat does a job until the database is closed.
 func (d *Database) repeat(name string, job func() (more bool, err error)) {
 	failures := 0
-	for pause := upkeepEvery; wait.Sleep(d.life, pause) == nil; {
+	for pause := upkeepEvery; retry.Sleep(d.life, pause) == nil; {
 		more, err := job()
 		pause = upkeepEvery
 		if more {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 
 // watch looks for what no request shows, until the database is closed.
 func (d *Database) watch() {
-	for minute := 1; wait.Sleep(d.life, time.Minute) == nil; minute++ {
+	for minute := 1; retry.Sleep(d.life, time.Minute) == nil; minute++ {
 		d.checkVacuum()
 		if minute%startCheckMinutes == 0 || d.unfit.Load() != nil {
 			d.checkStart()

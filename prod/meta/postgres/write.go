@@ -8,7 +8,7 @@ import (
 
 	"nova/core"
 	"nova/internal/sizes"
-	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 const (
@@ -41,7 +41,7 @@ func isLeased(w core.Write) bool { return w.Verb == core.VPutLeased }
 // weight is the function of that name in schema.sql.
 func weight(w core.Write) int64 { return int64(len(w.Version.Key) + len(w.Val) + rowOverhead) }
 
-// Txn implements driver.Metastore.
+// Txn implements meta.Metastore.
 func (s *session) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
 	if err := checkTxn(ws); err != nil {
 		s.log.Error("a transaction breaks its contract: this is a bug", "err", err, "txn", core.Txn(ws...).String())
@@ -154,7 +154,7 @@ func admitted(batch []*txn, run uint64) (rest []*txn) {
 		switch {
 		case t.ctx.Err() != nil:
 			t.finish(core.Reply{Outcome: core.Unknown}, t.ctx.Err())
-		case !driver.MayUseConnection(t.ctx, run):
+		case !meta.MayUseConnection(t.ctx, run):
 			t.finish(core.Reply{Outcome: core.Unknown}, errNotAllowed)
 		case slices.ContainsFunc(t.writes, isLeased) && !t.session.useLease():
 			t.finish(core.Reply{Outcome: core.Refused}, errSessionClosed)

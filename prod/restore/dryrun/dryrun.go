@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"nova/core"
-	"nova/prod/daemon/internal/scan"
 	"nova/prod/driver"
+	"nova/prod/meta"
 )
 
 // Host replaces the parts of a driver through which a machine could change something.
@@ -76,7 +76,7 @@ func (h *Host) finish(r core.Reply, err error) (core.Reply, error) {
 	return r, nil
 }
 
-// Get reads rows; see driver.Metastore.
+// Get reads rows; see meta.Metastore.
 func (h *Host) Get(_ context.Context, keys []string) ([]core.Reply, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -92,7 +92,7 @@ func (h *Host) Get(_ context.Context, keys []string) ([]core.Reply, error) {
 	return replies, h.err
 }
 
-// Scan reads a range; see driver.Metastore.
+// Scan reads a range; see meta.Metastore.
 func (h *Host) Scan(_ context.Context, from, end string, limit int) (core.Reply, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -100,7 +100,7 @@ func (h *Host) Scan(_ context.Context, from, end string, limit int) (core.Reply,
 	return h.finish(core.Reply{Outcome: core.OK, Rev: h.rev, Rows: rows[:min(limit, len(rows))], More: len(rows) > limit}, err)
 }
 
-// Txn applies a transaction; see driver.Metastore.
+// Txn applies a transaction; see meta.Metastore.
 func (h *Host) Txn(_ context.Context, writes []core.Write) (core.Reply, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -134,17 +134,17 @@ func (h *Host) commit(writes []core.Write) (_ core.Reply, err error) {
 	return core.Reply{Outcome: core.OK, Rev: h.rev}, nil
 }
 
-// Session makes the rows an driver.Database, without leases or history.
-func (h *Host) Session(core.Ms, *slog.Logger) (driver.Session, error) { return session{h}, nil }
+// Session makes the rows an meta.Database, without leases or history.
+func (h *Host) Session(core.Ms, *slog.Logger) (meta.Session, error) { return session{h}, nil }
 
-// Rows reads the newest rows; see driver.Database.
+// Rows reads the newest rows; see meta.Database.
 func (h *Host) Rows(ctx context.Context, _ int64, from, end string, limit int) (core.Reply, error) {
 	return h.Scan(ctx, from, end, limit)
 }
 
-// Count counts rows; see driver.Database.
+// Count counts rows; see meta.Database.
 func (h *Host) Count(ctx context.Context, from, end string) (n int64, _ error) {
-	_, err := scan.Rows(ctx, h, 0, from, end, func(core.Row) error { n++; return nil })
+	_, err := meta.ScanRows(ctx, h, 0, from, end, func(core.Row) error { n++; return nil })
 	return n, err
 }
 

@@ -21,7 +21,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/core/serve"
-	"nova/internal/wait"
+	"nova/internal/retry"
 )
 
 const (
@@ -110,7 +110,7 @@ func (s *Streams) advance() (next read, more bool) {
 	return s.waiting[0], true
 }
 
-func (s *Streams) pause(t core.Ms) { _ = wait.Sleep(s.Life, time.Duration(t)*time.Millisecond) }
+func (s *Streams) pause(t core.Ms) { _ = retry.Sleep(s.Life, time.Duration(t)*time.Millisecond) }
 
 // check ripens a batch on each chain of a stream, if that still lies in many slots. It returns how
 // many chunks these batches have, which is at least the number of their streams.

@@ -17,8 +17,8 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/retry"
 	"nova/internal/vfs"
-	"nova/internal/wait"
 	"nova/prod/store"
 )
 
@@ -76,7 +76,7 @@ func Own(ctx context.Context, c Config) (*Owner, error) {
 			}
 		}
 		report(o.sweepFolders(ctx, ""))
-		for wait.Sleep(ctx, sweepEvery) == nil {
+		for retry.Sleep(ctx, sweepEvery) == nil {
 			report(errors.Join(o.sweepTemporary(), o.sweepFolders(ctx, "")))
 		}
 	})
@@ -280,7 +280,7 @@ func (o *Owner) watch(ctx context.Context) {
 	log := o.config.Log
 	backups, saves := rate.Sometimes{Interval: time.Minute}, rate.Sometimes{Interval: time.Second}
 	ofDisk, ofClock := rate.Sometimes{Interval: 10 * time.Minute}, rate.Sometimes{Interval: 10 * time.Minute}
-	for wait.Sleep(ctx, sampleEvery) == nil {
+	for retry.Sleep(ctx, sampleEvery) == nil {
 		if failed := o.failed.Load(); failed != nil {
 			o.config.OnFailure(*failed)
 			return

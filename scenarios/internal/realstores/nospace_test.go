@@ -20,8 +20,8 @@ import (
 	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
-	"nova/prod/driver"
 	"nova/prod/embedded"
+	"nova/prod/meta"
 )
 
 const nospaceQuota = 16 << 20
@@ -113,7 +113,7 @@ type outOfSpace struct {
 	stack *embedded.Stack
 	c     *daemon.Cluster
 	s     *daemon.Session
-	meta  driver.Session
+	meta  meta.Session
 	live  []uint64 // settled streams that stay
 	dead  []uint64 // deleted ones whose objects wait for their reap-checks
 	gone  uint64   // a deleted one whose rows wait for their teardown

@@ -15,6 +15,7 @@ import (
 	"nova/internal/retry"
 	"nova/prod/daemon"
 	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
@@ -40,7 +41,7 @@ func Retry(ctx context.Context, request func(context.Context) error) error {
 }
 
 // Rows reads a metastore in which nobody else writes.
-type Rows struct{ Meta driver.Database }
+type Rows struct{ Meta meta.Database }
 
 // Each calls f for the rows of [from, end). Every page is read at the newest revision, so f may
 // take longer than etcd keeps its history.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 	"nova/prod/meta/pebble"
 )
 
@@ -70,7 +70,7 @@ func (m *maintenance) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.Stat
 		return nil, errorOf(err)
 	}
 	return &pb.StatusResponse{
-		Header: header(0), Version: etcd.PebbleVersion, Leader: memberID, DbSize: files, DbSizeInUse: space.InUse, DbSizeQuota: space.Quota,
+		Header: header(0), Version: meta.PebbleVersion, Leader: memberID, DbSize: files, DbSizeInUse: space.InUse, DbSizeQuota: space.Quota,
 	}, nil
 }
 

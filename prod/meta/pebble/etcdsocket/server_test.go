@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"nova/core"
-	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/meta/etcd"
 	"nova/prod/meta/pebble"
 )
@@ -93,14 +93,14 @@ func (r *rig) stop() {
 	r.check(r.store.Close())
 }
 
-func (r *rig) session() driver.Session {
+func (r *rig) session() meta.Session {
 	s, err := r.Session(core.Ms(ttl.Milliseconds()), slog.New(slog.DiscardHandler))
 	r.check(err)
 	r.t.Cleanup(func() { _ = s.Close(r.t.Context()) }) // That context has ended, so Close sends nothing.
 	return s
 }
 
-func (r *rig) commit(s driver.Session, ws ...core.Write) (revision int64) {
+func (r *rig) commit(s meta.Session, ws ...core.Write) (revision int64) {
 	r.t.Helper()
 	reply, err := s.Txn(r.t.Context(), ws)
 	r.check(err)
@@ -133,7 +133,7 @@ func TestRangesAndCounts(t *testing.T) {
 			}{{"a", "", 3}, {"b", "", 2}, {"a", "b", 1}, {"b", "b", 0}, {"b", "a", 0}, {"c", "d", 0}} {
 				count, err := r.Count(t.Context(), c.from, c.end)
 				r.check(err)
-				pages, err := driver.ScanMany(t.Context(), s, []core.Op{core.Scan(c.from, c.end, 9), core.Scan("a", "z", 1)})
+				pages, err := meta.ScanMany(t.Context(), s, []core.Op{core.Scan(c.from, c.end, 9), core.Scan("a", "z", 1)})
 				r.check(err)
 				page, err := r.Client.Get(t.Context(), prefix+c.from, clientv3.WithRange(prefix+c.from), clientv3.WithLimit(1))
 				r.check(err)

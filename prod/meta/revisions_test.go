@@ -1,4 +1,4 @@
-package revisions
+package meta
 
 import (
 	"slices"
@@ -14,10 +14,10 @@ import (
 
 func TestHowLongEachUseKeepsARevision(t *testing.T) {
 	const revision, short, long = 7, time.Second, 2 * time.Hour
-	type use func(*Kept, int64, time.Time)
-	name, take := (*Kept).Name, (*Kept).Backup
-	read := func(k *Kept, revision int64, now time.Time) { k.Read(revision, "stream/", now) }
-	begin := func(k *Kept, revision int64, now time.Time) { k.Read(revision, backup.FirstKey, now) }
+	type use func(*KeptRevisions, int64, time.Time)
+	name, take := (*KeptRevisions).Name, (*KeptRevisions).Backup
+	read := func(k *KeptRevisions, revision int64, now time.Time) { k.Read(revision, "stream/", now) }
+	begin := func(k *KeptRevisions, revision int64, now time.Time) { k.Read(revision, backup.FirstKey, now) }
 	for what, test := range map[string]struct {
 		history, kept time.Duration
 		uses          []use
@@ -32,7 +32,7 @@ func TestHowLongEachUseKeepsARevision(t *testing.T) {
 		"one of two backups has begun":  {short, beforeFirstPage, []use{take, take, begin, read}},
 		"a long history, then a backup": {long, long, []use{name, take}},
 	} {
-		k, now := NewKept(test.history), time.Unix(1_000_000, 0)
+		k, now := NewKeptRevisions(test.history), time.Unix(1_000_000, 0)
 		for _, use := range test.uses {
 			use(k, revision, now)
 		}

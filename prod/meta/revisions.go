@@ -1,6 +1,6 @@
-// Package revisions decides which old revisions of the embedded metastore stay readable. That store keeps only
+// Package meta decides which old revisions of the embedded metastore stay readable. That store keeps only
 // those that a reader has been told of. The package is pure, so that seeds run it too.
-package revisions
+package meta
 
 import (
 	"slices"
@@ -18,8 +18,8 @@ const (
 	beforeFirstPage = time.Hour
 )
 
-// Kept is the set of the revisions that are kept. It is not safe for concurrent use.
-type Kept struct {
+// KeptRevisions is the set of the revisions that are kept. It is not safe for concurrent use.
+type KeptRevisions struct {
 	history time.Duration
 	holds   map[int64]hold
 }
@@ -36,13 +36,13 @@ func (h hold) hasEnded(now time.Time) bool {
 	return now.After(h.forReaders) && !isAwaited
 }
 
-// NewKept returns an empty set. A revision stays in it for history after its last use.
-func NewKept(history time.Duration) *Kept {
-	return &Kept{history: history, holds: map[int64]hold{}}
+// NewKeptRevisions returns an empty set. A revision stays in it for history after its last use.
+func NewKeptRevisions(history time.Duration) *KeptRevisions {
+	return &KeptRevisions{history: history, holds: map[int64]hold{}}
 }
 
 // Name keeps the newest revision, which a page has named to its reader.
-func (k *Kept) Name(revision int64, now time.Time) {
+func (k *KeptRevisions) Name(revision int64, now time.Time) {
 	h := k.holds[revision]
 	if until := now.Add(k.history); until.After(h.forReaders) {
 		h.forReaders = until
@@ -51,7 +51,7 @@ func (k *Kept) Name(revision int64, now time.Time) {
 }
 
 // Backup keeps the revision that a backup has taken, until the backup begins to read it.
-func (k *Kept) Backup(revision int64, now time.Time) {
+func (k *KeptRevisions) Backup(revision int64, now time.Time) {
 	h := k.holds[revision]
 	h.forBackups, h.waiting = now.Add(beforeFirstPage), h.waiting+1
 	k.holds[revision] = h
@@ -59,7 +59,7 @@ func (k *Kept) Backup(revision int64, now time.Time) {
 
 // Read keeps a revision of which a reader has asked for the rows from a key on. It must be the newest, or kept already.
 // Only a backup begins with backup.FirstKey at a given revision, and from then on it is a reader like any other.
-func (k *Kept) Read(revision int64, from string, now time.Time) {
+func (k *KeptRevisions) Read(revision int64, from string, now time.Time) {
 	h := k.holds[revision]
 	h.forReaders = now.Add(max(k.history, betweenPages))
 	if from == backup.FirstKey && h.waiting > 0 {
@@ -69,13 +69,13 @@ func (k *Kept) Read(revision int64, from string, now time.Time) {
 }
 
 // Has reports whether a revision is kept.
-func (k *Kept) Has(revision int64) bool {
+func (k *KeptRevisions) Has(revision int64) bool {
 	_, ok := k.holds[revision]
 	return ok
 }
 
 // Expire drops the revisions whose time has passed, and returns them in ascending order.
-func (k *Kept) Expire(now time.Time) (dropped []int64) {
+func (k *KeptRevisions) Expire(now time.Time) (dropped []int64) {
 	for revision, h := range k.holds {
 		if h.hasEnded(now) {
 			delete(k.holds, revision)
@@ -87,7 +87,7 @@ func (k *Kept) Expire(now time.Time) (dropped []int64) {
 }
 
 // Oldest returns the oldest revision that is kept, or the newest one if there is none.
-func (k *Kept) Oldest(newest int64) int64 {
+func (k *KeptRevisions) Oldest(newest int64) int64 {
 	for revision := range k.holds {
 		newest = min(newest, revision)
 	}

@@ -1,9 +1,4 @@
-// Package locks lets servers that share a metastore take turns, and gives each a number.
-//
-// A lock is a leased row above backup.EndKey. So it is in no backup, and a restore takes a metastore
-// with nothing else for empty. A lock can run out while its holder lives, so no record's safety
-// depends on one: restores and stars exclude each other by their own rows.
-package locks
+package meta
 
 import (
 	"cmp"
@@ -16,24 +11,23 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
-	"nova/internal/wait"
-	"nova/prod/driver"
+	"nova/internal/retry"
 )
 
 const (
 	prefix = backup.EndKey + "lock/"
-	// ttl is how long the lock of a killed process stays.
-	ttl           = 15 * time.Second
+	// lockTTL is how long the lock of a killed process stays.
+	lockTTL       = 15 * time.Second
 	retryEvery    = 250 * time.Millisecond
 	releaseWithin = 2 * time.Second
 )
 
-// ErrLost says that another process has the lock.
-var ErrLost = fmt.Errorf("this server was stalled or cut off for over %v, and another has taken its name: start it again", ttl)
+// ErrLockLost says that another process has the lock.
+var ErrLockLost = fmt.Errorf("this server was stalled or cut off for over %v, and another has taken its name: start it again", lockTTL)
 
 // Lock is held until Release. If its lease runs out, it is taken again, or lost.
 type Lock struct {
-	session     driver.Session
+	session     Session
 	key, holder string
 	log         *slog.Logger
 	stop        context.CancelFunc
@@ -41,23 +35,23 @@ type Lock struct {
 }
 
 // TakeTurn waits until no other server is preparing the cluster, and tells waits why.
-func TakeTurn(ctx context.Context, db driver.Database, log *slog.Logger, waits func(why string)) (*Lock, error) {
+func TakeTurn(ctx context.Context, db Database, log *slog.Logger, waits func(why string)) (*Lock, error) {
 	const why = "another server is opening, making or restoring the cluster"
-	return take(ctx, db, log, func(try int) string {
+	return takeLock(ctx, db, log, func(try int) string {
 		if try%240 == 1 {
 			waits(why)
 			log.Info(why + ": waiting for it")
 		}
 		if try > 0 {
-			_ = wait.Sleep(ctx, retryEvery)
+			_ = retry.Sleep(ctx, retryEvery)
 		}
 		return "turn"
 	})
 }
 
 // TakeNumber takes the lowest number from 1 that no other server has, and that is not retired.
-func TakeNumber(ctx context.Context, db driver.Database, log *slog.Logger, retired func(number int) bool) (l *Lock, number int, err error) {
-	l, err = take(ctx, db, log, func(int) string {
+func TakeNumber(ctx context.Context, db Database, log *slog.Logger, retired func(number int) bool) (l *Lock, number int, err error) {
+	l, err = takeLock(ctx, db, log, func(int) string {
 		number++
 		for retired(number) {
 			number++
@@ -67,9 +61,9 @@ func TakeNumber(ctx context.Context, db driver.Database, log *slog.Logger, retir
 	return l, number, err
 }
 
-// take tries one name after another, until a lock is free.
-func take(ctx context.Context, db driver.Database, log *slog.Logger, name func(try int) string) (*Lock, error) {
-	session, err := db.Session(core.Ms(ttl.Milliseconds()), log)
+// takeLock tries one name after another, until a lock is free.
+func takeLock(ctx context.Context, db Database, log *slog.Logger, name func(try int) string) (*Lock, error) {
+	session, err := db.Session(core.Ms(lockTTL.Milliseconds()), log)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +92,7 @@ func (l *Lock) acquire(ctx context.Context) bool {
 			if failures%240 == 20 {
 				l.log.Warn("the server's lock cannot be read or written: waiting for the metastore", "err", err)
 			}
-			_ = wait.Sleep(ctx, retryEvery)
+			_ = retry.Sleep(ctx, retryEvery)
 		}
 	}
 	return false
@@ -106,7 +100,7 @@ func (l *Lock) acquire(ctx context.Context) bool {
 
 // readOrWrite returns the holder. If there is none it tries to write the row, and the next read tells.
 func (l *Lock) readOrWrite(ctx context.Context) (holder string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, ttl)
+	ctx, cancel := context.WithTimeout(ctx, lockTTL)
 	defer cancel()
 	rows, err := l.session.Get(ctx, []string{l.key})
 	if err != nil {
@@ -124,10 +118,10 @@ func (l *Lock) readOrWrite(ctx context.Context) (holder string, err error) {
 
 func (l *Lock) keep(life context.Context) {
 	for l.acquire(life) {
-		_ = wait.Sleep(life, ttl/3)
+		_ = retry.Sleep(life, lockTTL/3)
 	}
 	if life.Err() == nil {
-		l.lost <- ErrLost
+		l.lost <- ErrLockLost
 	}
 }
 

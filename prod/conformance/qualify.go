@@ -1,5 +1,5 @@
-// Package qualify finds out whether Nova is safe on a bucket. It is the work of nova bucket check.
-package qualify
+// Package conformance tests whether a store or a metastore behaves as Nova needs. Check is the work of nova bucket check.
+package conformance
 
 import (
 	"context"
@@ -67,9 +67,9 @@ const (
 	cleanUpWithin     = time.Minute
 )
 
-// check is one run. Its two stores are folders of the bucket, each with a cluster's object, so that
+// qualification is one run. Its two stores are folders of the bucket, each with a cluster's object, so that
 // requests take the same way as a server's. Their names are no ids, so no server takes them for clusters.
-type check struct {
+type qualification struct {
 	config   store.Config
 	bucket   store.Bucket
 	plain    *store.Store // has the whole bucket
@@ -83,7 +83,7 @@ type check struct {
 // Check writes under two new folders of a bucket, and removes them again, also when ctx ends. Its
 // error is one of the configuration.
 func Check(ctx context.Context, config store.Config, bucket string) (Report, error) {
-	c := &check{config: config, bucket: store.Bucket{Name: bucket, Express: store.NamesDirectory(bucket)}}
+	c := &qualification{config: config, bucket: store.Bucket{Name: bucket, Express: store.NamesDirectory(bucket)}}
 	c.config.Log = slog.New(reporter{c})
 	c.config.AllowUnsafeLifecycle = false // A check that passes says that Nova is safe there.
 	var err error
@@ -103,7 +103,7 @@ func Check(ctx context.Context, config store.Config, bucket string) (Report, err
 	return c.report, nil
 }
 
-func (c *check) connect(name core.Store, owner format.Cluster) (*store.Store, error) {
+func (c *qualification) connect(name core.Store, owner format.Cluster) (*store.Store, error) {
 	config := c.config
 	config.Cluster = owner
 	endpoint, err := store.Connect(config)
@@ -114,7 +114,7 @@ func (c *check) connect(name core.Store, owner format.Cluster) (*store.Store, er
 }
 
 // need records a result, and reports whether the need is met.
-func (c *check) need(name string, err error) bool {
+func (c *qualification) need(name string, err error) bool {
 	n := Need{Name: name, Result: OK}
 	switch {
 	case errors.Is(err, store.ErrUploads):
@@ -139,7 +139,7 @@ func causeOf(err error) string {
 	return err.Error()
 }
 
-func (c *check) prepare(ctx context.Context) (err error) {
+func (c *qualification) prepare(ctx context.Context) (err error) {
 	c.clusters, err = c.plain.Clusters(ctx)
 	if err != nil {
 		return err
@@ -163,7 +163,7 @@ func (c *check) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-func (c *check) examine(ctx context.Context) {
+func (c *qualification) examine(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
 	first := c.stores[0]
@@ -195,7 +195,7 @@ func checkSkew(ahead core.Ms) error {
 }
 
 // cleanUp deletes what is known to be written, since listings may be faulty, and then what they show.
-func (c *check) cleanUp(ctx context.Context) (failed error) {
+func (c *qualification) cleanUp(ctx context.Context) (failed error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpWithin)
 	defer cancel()
 	for _, s := range c.stores {
@@ -211,7 +211,7 @@ func (c *check) cleanUp(ctx context.Context) (failed error) {
 	return failed
 }
 
-func (c *check) empty(ctx context.Context, folder string, keys []string) error {
+func (c *qualification) empty(ctx context.Context, folder string, keys []string) error {
 	for range 3 {
 		_, undeleted := c.plain.Delete(ctx, keys) // Who may not delete may have written nothing.
 		left, err := c.plain.Do(ctx, core.List(c.plain.Name(), folder, "", 1000), nil)
@@ -229,7 +229,7 @@ func (c *check) empty(ctx context.Context, folder string, keys []string) error {
 }
 
 // reporter puts what the adapter logs into the report.
-type reporter struct{ *check }
+type reporter struct{ *qualification }
 
 func (reporter) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelInfo }
 func (r reporter) WithAttrs([]slog.Attr) slog.Handler         { return r }

@@ -1,13 +1,10 @@
-// Package waits names the resources that the clients of a process share, for metrics and status.
-package waits
+package budget
 
 import (
 	"fmt"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-
-	"nova/prod/budget"
 )
 
 // Resource is something that clients may have to wait for.
@@ -39,10 +36,10 @@ var descriptions = [Resources]struct{ label, what, flag string }{
 }
 
 // Meters are those of one process.
-type Meters [Resources]budget.Meter
+type Meters [Resources]Meter
 
 // Of returns the meter of a resource; nil if m is.
-func (m *Meters) Of(r Resource) *budget.Meter {
+func (m *Meters) Of(r Resource) *Meter {
 	if m == nil {
 		return nil
 	}
@@ -71,11 +68,11 @@ func (m *Meters) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// Counts is a reading of all meters.
-type Counts [Resources]budget.Counts
+// ResourceCounts is a reading of all meters.
+type ResourceCounts [Resources]Counts
 
 // Counts reads the meters.
-func (m *Meters) Counts() (c Counts) {
+func (m *Meters) Counts() (c ResourceCounts) {
 	for r := range Resources {
 		c[r] = m.Of(r).Counts()
 	}
@@ -93,7 +90,7 @@ type Shortage struct {
 type Shortages map[string]Shortage
 
 // Since returns what was counted after an earlier reading.
-func (c *Counts) Since(before *Counts) (all Shortages) {
+func (c *ResourceCounts) Since(before *ResourceCounts) (all Shortages) {
 	for r, now := range c {
 		if was := before[r]; now != was {
 			all.Add(Shortages{descriptions[r].label: {now.Waits - was.Waits, (now.Waited - was.Waited).Milliseconds(), now.Refusals - was.Refusals}})

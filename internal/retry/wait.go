@@ -1,5 +1,4 @@
-// Package wait has the sleep that a context can end.
-package wait
+package retry
 
 import (
 	"context"

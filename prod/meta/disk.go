@@ -1,4 +1,4 @@
-package driver
+package meta
 
 import (
 	"fmt"
@@ -6,9 +6,9 @@ import (
 	"nova/core"
 )
 
-// MetastoreDisk is the room of a metastore that runs inside a server, which ends if that disk is full.
+// Disk is the room of a metastore that runs inside a server, which ends if that disk is full.
 // The zero value is a disk without a limit, or one whose file system reports no size.
-type MetastoreDisk struct {
+type Disk struct {
 	Folder       string `json:"folder"`
 	Bytes        int64  `json:"bytes"`
 	FreeBytes    int64  `json:"free_bytes"`
@@ -16,15 +16,15 @@ type MetastoreDisk struct {
 	FileBytes    int64  `json:"file_bytes"`    // of the metastore
 }
 
-func (d MetastoreDisk) String() string {
+func (d Disk) String() string {
 	return fmt.Sprintf("%d of %d MiB free (reserve %d)", d.FreeBytes>>20, d.Bytes>>20, d.ReserveBytes>>20)
 }
 
 // Room is how many more bytes the disk takes before appends are refused. It is negative while they are.
-func (d MetastoreDisk) Room() int64 { return d.FreeBytes - d.ReserveBytes }
+func (d Disk) Room() int64 { return d.FreeBytes - d.ReserveBytes }
 
 // Admit returns why appends and new streams are refused, or nil.
-func (d MetastoreDisk) Admit() error {
+func (d Disk) Admit() error {
 	if d.Room() >= 0 {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (d MetastoreDisk) Admit() error {
 }
 
 // Bound lowers a quota to the use and the room together.
-func (d MetastoreDisk) Bound(s core.Space) core.Space {
+func (d Disk) Bound(s core.Space) core.Space {
 	if d.Bytes > 0 && s.InUse > 0 {
 		s.Quota = min(s.Quota, s.InUse+max(d.Room(), 0))
 	}

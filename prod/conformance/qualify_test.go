@@ -1,4 +1,4 @@
-package qualify_test
+package conformance_test
 
 import (
 	"encoding/json"
@@ -16,9 +16,9 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"nova/cmd/internal/qualify"
 	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
+	"nova/prod/conformance"
 	"nova/prod/store"
 )
 
@@ -49,28 +49,28 @@ func TestCheck(t *testing.T) {
 	for name, c := range map[string]struct {
 		quirk       func(w http.ResponseWriter, r *http.Request, honest *httptest.ResponseRecorder) (answered bool)
 		need, cause string
-		result      qualify.Result
+		result      conformance.Result
 	}{
-		"unsafe uploads": {ignoring(http.MethodPost), "create-once on complete", "in one request", qualify.Unused},
-		"overwrites":     {ignoring(http.MethodPut), "create-once on put", "a second put of a key was answered", qualify.Failed},
+		"unsafe uploads": {ignoring(http.MethodPost), "create-once on complete", "in one request", conformance.Unused},
+		"overwrites":     {ignoring(http.MethodPut), "create-once on put", "a second put of a key was answered", conformance.Failed},
 		"omits keys": {func(w http.ResponseWriter, r *http.Request, _ *httptest.ResponseRecorder) bool {
 			after := r.URL.Query().Has("start-after")
 			if after {
 				answer(w, 200, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
 			}
 			return after
-		}, "complete listings", `a listing after "a/1" gave the keys []`, qualify.Failed},
+		}, "complete listings", `a listing after "a/1" gave the keys []`, conformance.Failed},
 		"403 for a missing key": {func(w http.ResponseWriter, r *http.Request, honest *httptest.ResponseRecorder) bool {
 			missing := honest.Code == http.StatusNotFound && r.URL.Path != "/bucket"
 			if missing {
 				answer(w, 403, "<Error><Code>AccessDenied</Code></Error>")
 			}
 			return missing
-		}, "what is absent", "answered 403, not 404", qualify.Failed},
+		}, "what is absent", "answered 403, not 404", conformance.Failed},
 		"a wrong clock": {func(_ http.ResponseWriter, _ *http.Request, honest *httptest.ResponseRecorder) bool {
 			honest.Header().Set("Date", time.Now().Add(-2*time.Minute).UTC().Format(http.TimeFormat))
 			return false
-		}, "clocks", "synchronize", qualify.Failed},
+		}, "clocks", "synchronize", conformance.Failed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -83,8 +83,8 @@ func TestCheck(t *testing.T) {
 			defer front.Close()
 			config := direct
 			config.URL = front.URL
-			r, err := qualify.Check(t.Context(), config, "bucket")
-			if err != nil || r.Passed != (c.result != qualify.Failed) || !slices.ContainsFunc(r.Needs, func(n qualify.Need) bool {
+			r, err := conformance.Check(t.Context(), config, "bucket")
+			if err != nil || r.Passed != (c.result != conformance.Failed) || !slices.ContainsFunc(r.Needs, func(n conformance.Need) bool {
 				return strings.Contains(n.Name, c.need) && n.Result == c.result && strings.Contains(n.Cause, c.cause)
 			}) {
 				t.Errorf("%v: %+v", err, r)
@@ -104,7 +104,7 @@ func TestCheck(t *testing.T) {
 			}
 		})
 	}
-	if r, err := qualify.Check(t.Context(), direct, "absent"); err != nil || r.Passed || !strings.Contains(r.Needs[0].Cause, "there is no bucket") {
+	if r, err := conformance.Check(t.Context(), direct, "absent"); err != nil || r.Passed || !strings.Contains(r.Needs[0].Cause, "there is no bucket") {
 		t.Errorf("%v: %+v", err, r)
 	}
 }

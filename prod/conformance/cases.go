@@ -1,4 +1,4 @@
-package qualify
+package conformance
 
 import (
 	"context"
@@ -15,8 +15,8 @@ import (
 
 	"nova/core"
 	"nova/internal/shipped"
-	"nova/prod/conformance"
 	"nova/prod/driver"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
@@ -48,13 +48,13 @@ func now() core.Ms { return core.Ms(time.Now().UnixMilli()) }
 
 // suite is the host of the conformance cases.
 type suite struct {
-	driver.Metastore // The store cases use none.
-	perform          func(core.Op) core.Reply
-	blob             []byte
-	running          string
-	failures         []error
-	unanswered       atomic.Bool // an operation of the running case
-	refuted          bool        // a case has failed although each of its operations was answered
+	meta.Metastore // The store cases use none.
+	perform        func(core.Op) core.Reply
+	blob           []byte
+	running        string
+	failures       []error
+	unanswered     atomic.Bool // an operation of the running case
+	refuted        bool        // a case has failed although each of its operations was answered
 }
 
 func (s *suite) Do(op core.Op) core.Reply   { return s.perform(op) }
@@ -67,8 +67,8 @@ func (s *suite) Errorf(format string, args ...any) {
 }
 
 // runCases runs the store cases through the driver of production.
-func (c *check) runCases(ctx context.Context) error {
-	s := &suite{blob: make([]byte, conformance.BlobSize)}
+func (c *qualification) runCases(ctx context.Context) error {
+	s := &suite{blob: make([]byte, BlobSize)}
 	_, _ = rand.Read(s.blob) // It never fails.
 	first, second := c.stores[0], c.stores[1]
 	driver, err := driver.New(driver.Options{
@@ -86,7 +86,7 @@ func (c *check) runCases(ctx context.Context) error {
 		}
 		return r
 	}
-	for i, one := range conformance.StoreCases {
+	for i, one := range StoreCases {
 		if first.MarkersBlock() && strings.HasSuffix(one.Name, "the key is free") { // Nova reuses no key.
 			continue
 		}
@@ -103,14 +103,14 @@ func (c *check) runCases(ctx context.Context) error {
 
 // run repeats a case, with new keys, that has failed after an operation got no answer. One stall must not
 // condemn a store.
-func (s *suite) run(one conformance.Case, folder string, stores [2]core.Store) {
+func (s *suite) run(one Case, folder string, stores [2]core.Store) {
 	const tries = 3
 	s.running = one.Name
 	earlier := len(s.failures)
 	for try := range tries {
 		s.failures = s.failures[:earlier]
 		s.unanswered.Store(false)
-		one.Run(s, conformance.Setting{
+		one.Run(s, Setting{
 			Host: s, Stores: stores, Prefix: fmt.Sprintf("%s-%d/", folder, try), Now: now,
 			Blob: func(off, n int64) string { return string(s.blob[off : off+n]) },
 		})

@@ -1,5 +1,4 @@
-// Package scan reads ranges of the metastore page by page, at one revision.
-package scan
+package meta
 
 import (
 	"context"
@@ -8,20 +7,19 @@ import (
 
 	"nova/core"
 	"nova/internal/sizes"
-	"nova/prod/driver"
 )
 
 const (
 	// PageRows is how many rows one read asks for.
 	PageRows = 1000
-	// Tries is how often a request without a definite answer is sent.
-	Tries = 4
+	// ScanTries is how often a request without a definite answer is sent.
+	ScanTries = 4
 )
 
-// Rows calls f for every row in [from, end) at one revision (0: the newest), in the order of
+// ScanRows calls f for every row in [from, end) at one revision (0: the newest), in the order of
 // their keys, and returns the revision. An empty end stands for the last row of the cluster.
 // Rows is for people who look at a live metastore, not for a path that must be quick.
-func Rows(ctx context.Context, meta driver.Database, rev int64, from, end string, f func(core.Row) error) (int64, error) {
+func ScanRows(ctx context.Context, meta Database, rev int64, from, end string, f func(core.Row) error) (int64, error) {
 	page := NewPages(meta, rev, from, end)
 	for !page.done {
 		rows, err := page.Next(ctx)
@@ -37,22 +35,22 @@ func Rows(ctx context.Context, meta driver.Database, rev int64, from, end string
 	return page.rev, nil
 }
 
-// Timeout bounds the read of one page of rows.
-const Timeout = 10 * time.Second
+// ScanTimeout bounds the read of one page of rows.
+const ScanTimeout = 10 * time.Second
 
-// ErrTimeout is the cause when etcd has not answered within Timeout.
-var ErrTimeout = fmt.Errorf("the metastore has not answered for %v: does it run?", Timeout)
+// ErrScanTimeout is the cause when etcd has not answered within Timeout.
+var ErrScanTimeout = fmt.Errorf("the metastore has not answered for %v: does it run?", ScanTimeout)
 
 // Pages reads the rows of a range page by page, all at the same revision.
 type Pages struct {
-	meta      driver.Database
+	meta      Database
 	rev       int64
 	from, end string
 	done      bool
 }
 
 // NewPages begins to read [from, end) at a revision (0: the newest).
-func NewPages(meta driver.Database, rev int64, from, end string) Pages {
+func NewPages(meta Database, rev int64, from, end string) Pages {
 	return Pages{meta: meta, rev: rev, from: from, end: end}
 }
 
@@ -61,7 +59,7 @@ func (p *Pages) Done() bool { return p.done }
 
 // Next reads the next page.
 func (p *Pages) Next(ctx context.Context) ([]core.Row, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, Timeout, ErrTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, ScanTimeout, ErrScanTimeout)
 	defer cancel()
 	r, err := p.meta.Rows(ctx, p.rev, p.from, p.end, sizes.Limit(PageRows, 5))
 	if cause := context.Cause(ctx); err != nil && cause != nil {
