@@ -20,6 +20,7 @@ import (
 	"nova/prod/conformance"
 	"nova/prod/driver"
 	"nova/prod/embedded"
+	"nova/prod/meta"
 	"nova/prod/meta/etcd"
 	"nova/prod/store"
 	"nova/sim/world"
@@ -322,4 +323,8 @@ func TestServerConforms(t *testing.T) {
 	}
 	known := strings.FieldsFunc(os.Getenv("NOVA_S3_KNOWN_FAULTS"), func(r rune) bool { return r == '\n' })
 	conform(t, newReal(t, nil, etcd.Etcd, config(e), own), wall, core.SpecDials().PartMin, known...)
+}
+
+func (m *reopenedEtcd) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	return meta.ScanInTurn(ctx, m, scans)
 }

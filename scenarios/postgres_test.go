@@ -156,7 +156,7 @@ func compareAtRandom(t *testing.T, etcd, other *metastore) {
 		both(core.ScanAt(randomKey(r), randomKey(r), 1+r.IntN(8), anyRevision()))
 		both(core.ScanAt(randomKey(r), "", 1+r.IntN(200), anyRevision()))
 		scans := []core.Op{core.Scan(randomKey(r), "", 3), core.Scan(randomKey(r), "s", 1)}
-		pages, err := meta.ScanMany(t.Context(), other.session, scans)
+		pages, err := other.session.ScanMany(t.Context(), scans)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,7 +11,7 @@ import (
 	"nova/prod/s2"
 )
 
-// AccessTokens is a Service that stores access tokens. With any other, their routes answer 501.
+// AccessTokens stores issued tokens.
 type AccessTokens interface {
 	// IssueToken stores a token, which belongs to its issuer's tenant unless that is nil.
 	IssueToken(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (token string, err error)
@@ -21,18 +21,8 @@ type AccessTokens interface {
 	TokenRights(ctx context.Context, token string) (Rights, error)
 }
 
-// tokenStore returns the store of tokens, and the rights of a request's sender.
-func (h *handler) tokenStore(r *http.Request) (AccessTokens, Rights, error) {
-	store, ok := h.Service.(AccessTokens)
-	if !ok {
-		return nil, Rights{}, notHere(nil, r)
-	}
-	rights, err := h.Authenticate(r)
-	return store, rights, err
-}
-
 func (h *handler) issueToken(w http.ResponseWriter, r *http.Request) error {
-	store, rights, err := h.tokenStore(r)
+	rights, err := h.Authenticate(r)
 	if err != nil {
 		return err
 	}
@@ -43,7 +33,7 @@ func (h *handler) issueToken(w http.ResponseWriter, r *http.Request) error {
 	if ask, err = rights.Delegate(ask, time.Now()); err != nil {
 		return err
 	}
-	token, err := store.IssueToken(r.Context(), ask, rights.Tenant)
+	token, err := h.Service.IssueToken(r.Context(), ask, rights.Tenant)
 	rights.Audit(h.Log, r, s2.OpIssueToken, err, slog.String("id", ask.ID))
 	if err != nil {
 		return err
@@ -52,7 +42,7 @@ func (h *handler) issueToken(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) listTokens(w http.ResponseWriter, r *http.Request) error {
-	store, rights, err := h.tokenStore(r)
+	rights, err := h.Authenticate(r)
 	if err != nil {
 		return err
 	}
@@ -63,7 +53,7 @@ func (h *handler) listTokens(w http.ResponseWriter, r *http.Request) error {
 	page, more, err := access.Listing[s2.TokenInfo]{
 		Op: s2.OpListTokens, Name: func(t s2.TokenInfo) string { return t.ID },
 		Fetch: func(l s2.List) ([]s2.TokenInfo, bool, error) {
-			page, err := store.ListTokens(r.Context(), l)
+			page, err := h.Service.ListTokens(r.Context(), l)
 			return page.AccessTokens, page.HasMore, err
 		},
 	}.Page(rights, l)
@@ -71,7 +61,7 @@ func (h *handler) listTokens(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) revokeToken(w http.ResponseWriter, r *http.Request) error {
-	store, rights, err := h.tokenStore(r)
+	rights, err := h.Authenticate(r)
 	if err != nil {
 		return err
 	}
@@ -82,7 +72,7 @@ func (h *handler) revokeToken(w http.ResponseWriter, r *http.Request) error {
 	if err := rights.CheckToken(id, s2.OpRevokeToken); err != nil {
 		return err
 	}
-	err = store.RevokeToken(r.Context(), id)
+	err = h.Service.RevokeToken(r.Context(), id)
 	rights.Audit(h.Log, r, s2.OpRevokeToken, err, slog.String("id", id))
 	if err != nil {
 		return err

@@ -29,8 +29,8 @@ func (c *Config) Authenticate(r *http.Request) (Rights, error) {
 	token := bearer(r)
 	rights, err := c.Tokens.rights(token)
 	if _, issued := access.IDOf(token); issued && (c.Tokens == nil || err != nil) {
-		if store, ok := c.Service.(AccessTokens); ok {
-			return store.TokenRights(r.Context(), token)
+		if stored, refusal := c.Service.TokenRights(r.Context(), token); !errors.Is(refusal, errNoTokens) {
+			return stored, refusal
 		}
 	}
 	return rights, err

@@ -17,7 +17,6 @@ import (
 // partitioned is a service with one issued token, whose etcd does not answer for a while.
 type partitioned struct {
 	*memory.Service
-	api.AccessTokens
 	cache       *access.Cache
 	token       string
 	from, until time.Time

@@ -66,7 +66,6 @@ type handler struct {
 	Config
 	// heartbeat draws how long a client that waits for records hears nothing.
 	heartbeat func() time.Duration
-	peers     Peers
 	forwarder forward.Forwarder
 	unknown   unknownHeaders
 	// decoders has a token for each long batch that is being decoded. They leave one core to small requests.
@@ -106,13 +105,9 @@ func newHandler(c Config) *handler {
 	}
 	c.Location, c.Roster = cmp.Or(c.Location, DefaultLocation), cmp.Or(c.Roster, roster.Solitary())
 	c.Tenants = cmp.Or(c.Tenants, &access.Tenants{})
-	peers, ok := c.Service.(Peers)
-	if !ok {
-		peers = noPeers{}
-	}
 	return &handler{
-		peers: peers, forwarder: forward.Forwarder{Transport: c.Stars, Roster: c.Roster, Gone: peers.Gone, Ending: c.Ending, Log: c.Log},
-		Config: c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
+		forwarder: forward.Forwarder{Transport: c.Stars, Roster: c.Roster, Gone: c.Service.Gone, Ending: c.Ending, Log: c.Log},
+		Config:    c, heartbeat: func() time.Duration { return 5*time.Second + rand.N(10*time.Second) },
 		unknown: unknownHeaders{logged: map[string]bool{}}, refusals: newRefusalLimiter(),
 		decoders:   make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)),
 		badLines:   rate.Sometimes{First: 10, Interval: time.Minute},

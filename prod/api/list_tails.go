@@ -10,7 +10,7 @@ import (
 	"nova/prod/s2"
 )
 
-// Tails is what a Service may implement to answer a list of streams with tails.
+// Tails answers a list of streams with tails.
 type Tails interface {
 	// ListTails is ListStreams with ids and tails. It fails rather than leave a stream out.
 	ListTails(ctx context.Context, basin string, l s2.List, which s2.Tails) (page []s2.StreamTail, more bool, err error)
@@ -24,13 +24,11 @@ func (h *handler) listTails(w http.ResponseWriter, r *http.Request, rights Right
 	if err := mayLearnTail(""); err != nil {
 		return err
 	}
-	tails, ok := h.Service.(Tails)
-	if !ok {
-		return s2.Errorf(s2.CodeNotImplemented, "this server lists no tails: leave the parameter out")
-	}
 	listing := access.Listing[s2.StreamTail]{
 		Op: s2.OpListStreams, Basin: basin, Name: func(s s2.StreamTail) string { return s.Name },
-		Fetch: func(l s2.List) ([]s2.StreamTail, bool, error) { return tails.ListTails(r.Context(), basin, l, which) },
+		Fetch: func(l s2.List) ([]s2.StreamTail, bool, error) {
+			return h.Service.ListTails(r.Context(), basin, l, which)
+		},
 	}
 	page, more, err := listing.Page(rights, l)
 	for i := range page {
@@ -40,7 +38,7 @@ func (h *handler) listTails(w http.ResponseWriter, r *http.Request, rights Right
 		page[i].Name = strings.TrimPrefix(page[i].Name, rights.AutoPrefix)
 	}
 	answer := s2.TailList{Streams: page, HasMore: more}
-	answer.Cluster, answer.Generation = tails.Origin()
+	answer.Cluster, answer.Generation = h.Service.Origin()
 	answer.Scope = listing.Scope(rights, l.Prefix)
 	return h.answerFound(w, r, answer, err)
 }
@@ -56,10 +54,9 @@ func (h *handler) checkGeneration(r *http.Request) error {
 
 // generation returns the value of s2.GenerationHeader, or "" if the service has none.
 func (h *handler) generation() string {
-	tails, ok := h.Service.(Tails)
-	if !ok {
+	cluster, generation := h.Service.Origin()
+	if cluster == "" {
 		return ""
 	}
-	_, generation := tails.Origin()
 	return strconv.FormatUint(uint64(generation), 10)
 }

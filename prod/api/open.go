@@ -67,7 +67,7 @@ func (h *handler) withStreamOrRest(w http.ResponseWriter, r *http.Request, q req
 		if rest, err := h.forwarder.Send(w, r, *to, q.body); !errors.As(err, &forward.RefusedError{}) {
 			return rest, err
 		}
-		h.peers.Refused(to.URL)
+		h.Service.Refused(to.URL)
 		if s, to, err = h.Service.Resolve(r.Context(), q.Request); to != nil {
 			return h.forwarder.Send(w, r, *to, q.body)
 		}

@@ -17,10 +17,8 @@ import (
 // seedService is one server's view of the store.
 type seedService struct {
 	api.Service
-	api.AccessTokens // Only TokenRights is called.
-	api.Tails        // Only Origin is.
-	seed             *seed
-	index            int
+	seed  *seed
+	index int
 }
 
 func (seedService) Origin() (string, uint32) { return "cluster", 2 }

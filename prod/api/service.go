@@ -14,6 +14,11 @@ import (
 type Service interface {
 	Basins
 	Streams
+	Peers
+	Tails
+	AccessTokens
+	// ForRecovery returns the service by which the recovery with a key creates and configures: see s2.RecoveryHeader.
+	ForRecovery(key string) Service
 
 	// Resolve opens a stream for one request, or says which server has to serve it. The basin may have the stream
 	// created for the purpose, with q.NewConfig, unless q.CheckNew refuses.
@@ -37,19 +42,13 @@ type Request = resolve.Request
 // Destination is another server, to which a request is forwarded.
 type Destination = resolve.Destination
 
-// Peers is what a Service may implement so that requests do not wait for a star that is dead.
+// Peers keeps requests from waiting for a star that is dead.
 type Peers interface {
 	// Refused tells that the star at a URL has refused a connection. The stream is opened once more.
 	Refused(url string)
 	// Gone reports whether the star at a URL has left the cluster. Requests forwarded to it end then.
 	Gone(ctx context.Context, url string) bool
 }
-
-// noPeers stands in for a Service without stars, such as that of a cluster's past.
-type noPeers struct{}
-
-func (noPeers) Refused(string)                    {}
-func (noPeers) Gone(context.Context, string) bool { return false }
 
 // Provision is what became of a request to create or to ensure something.
 type Provision string

@@ -41,9 +41,8 @@ var publisher, viewer = access.NewToken("publisher"), access.NewToken("viewer")
 
 type limitedService struct {
 	api.Service
-	api.AccessTokens // Only TokenRights is called.
-	pair             *limitedPair
-	leads            bool
+	pair  *limitedPair
+	leads bool
 }
 
 func (s limitedService) TokenRights(_ context.Context, token string) (api.Rights, error) {

@@ -15,6 +15,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
+	"nova/prod/meta"
 	"nova/prod/meta/leases"
 )
 
@@ -131,4 +132,8 @@ func TestPagesOutlastRestartsForTwoDays(t *testing.T) {
 	if left := leases.Left(report, day, hour); left != 0 {
 		t.Errorf("a start keeps a report of usage for %d ms", left)
 	}
+}
+
+func (n *notebook) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	return meta.ScanInTurn(ctx, n, scans)
 }

@@ -45,9 +45,6 @@ func NewTier(direct driver.ObjectStore, name core.Store, through []Instance, log
 	return t
 }
 
-// BehindCaches is the store behind the caches.
-func (t *Tier) BehindCaches() driver.ObjectStore { return t.ObjectStore }
-
 // Delete removes objects, each through the cache that owns its key. What a cache
 // did not answer for is deleted directly: the answer is then the store's. What
 // the store itself said of a key, through the cache, is passed on (C39).

@@ -70,9 +70,6 @@ func TestTierDeletesThroughTheOwners(t *testing.T) {
 	if n := g.proxy.Stats().Deletes; n != 20 {
 		t.Errorf("%d of 20 went through the caches", n)
 	}
-	if NewTier(g.direct, "std", nil, nil).BehindCaches() != tier.BehindCaches() {
-		t.Error("the store behind the caches is not the store")
-	}
 }
 
 // R80: a cache that is down, that errs, that hangs, or that has other keys does not

@@ -208,7 +208,6 @@ func TestAReadThatAProxyEndsEarlyGoesOn(t *testing.T) {
 // withOneToken is a service that has issued the token t.
 type withOneToken struct {
 	*memory.Service
-	api.AccessTokens // Only the two methods below are called.
 
 	revoked bool
 }

@@ -15,7 +15,6 @@ import (
 
 type inGeneration struct {
 	*memory.Service
-	api.Tails  // Only Origin is called.
 	generation uint32
 }
 

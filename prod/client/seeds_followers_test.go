@@ -105,7 +105,6 @@ func (s *proxySeed) restoreCopy() {
 // memoryStore is the streams of one generation of a cluster. Its own methods are about the stream s.
 type memoryStore struct {
 	*memory.Service
-	api.AccessTokens // Only TokenRights is called.
 
 	c          *steptest.Case
 	generation uint32

@@ -11,8 +11,6 @@ import (
 	"nova/core/serve"
 	"nova/prod/admin/verify"
 	"nova/prod/auditlog"
-	"nova/prod/driver"
-	"nova/prod/meta"
 	"nova/prod/s2"
 	"nova/prod/star/ingest"
 	"nova/prod/star/records"
@@ -93,20 +91,6 @@ func Bodies(bodies ...[]byte) Batch {
 	return b
 }
 
-// Rows calls f for every row in [from, end) at one revision (0: the newest), in the order of
-// their keys, and returns the revision. An empty end stands for the last row of the cluster.
-// Rows is for people who look at a live metastore, not for a path that must be quick.
-func (c *Cluster) Rows(ctx context.Context, rev int64, from, end string, f func(core.Row) error) (int64, error) {
-	return meta.ScanRows(ctx, c.meta, rev, from, end, f)
-}
-
-// FirstRows returns the first rows in [from, end), up to a limit, and whether there are more.
-func (c *Cluster) FirstRows(ctx context.Context, from, end string, limit int) (core.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, meta.ScanTimeout)
-	defer cancel()
-	return c.meta.Rows(ctx, 0, from, end, limit)
-}
-
 // Verify checks the invariants on a live cluster. A violation counts when three checks in a row
 // show it, since concurrent work can look like one. Memory is bounded by the largest stream and
 // chain; the rest goes to a temporary file.
@@ -130,15 +114,15 @@ func (c *Cluster) Verify(ctx context.Context, o VerifyOptions) (Verdict, error) 
 }
 
 func (c *Cluster) verifier() *verify.Cluster {
-	direct := make(map[core.Store]driver.ObjectStore, len(c.objects))
-	for name, store := range c.objects {
-		direct[name] = directStore(store)
+	direct := map[core.Store]verify.Bucket{}
+	for _, name := range c.storeNames() {
+		direct[name] = c.Bucket(name).Store
 	}
 	return &verify.Cluster{Meta: c.meta, Objects: direct, Dials: c.Dials, Stores: c.Stores, Identity: c.identity.Cluster, Now: WallClock}
 }
 
 // Works reads how the duties of every auditor fare.
-func (c *Cluster) Works(ctx context.Context) (all []Work, err error) {
+func (c *Metadata) Works(ctx context.Context) (all []Work, err error) {
 	return auditlog.Works(ctx, c.meta)
 }
 
@@ -147,6 +131,6 @@ func DeletedByClient(s *format.Stream) bool { return auditlog.DeletedByClient(s)
 
 // Deletions lists what auditors have deleted since a time, the newest first, as far as their
 // audit logs reach. Begins is when the oldest entry that still exists was written; 0: there is none.
-func (c *Cluster) Deletions(ctx context.Context, since core.Ms) (all []Deletions, begins core.Ms, err error) {
+func (c *Metadata) Deletions(ctx context.Context, since core.Ms) (all []Deletions, begins core.Ms, err error) {
 	return auditlog.Deleted(ctx, c.meta, since)
 }

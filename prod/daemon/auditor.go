@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,12 +12,10 @@ import (
 
 	"nova/core"
 	"nova/core/duty"
-	"nova/core/keys"
 	"nova/core/transcript"
 	"nova/internal/shipped"
 	"nova/prod/auditlog"
 	"nova/prod/driver"
-	"nova/prod/pressure"
 )
 
 // AuditorConfig says what auditor to run.
@@ -74,46 +71,21 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	if cfg.Cache <= 0 {
 		cfg.Cache = shipped.FetchCache
 	}
-	if cfg.Tally == nil {
-		cfg.Tally = &Tally{}
-	}
 	a := &Auditor{id: cfg.ID, done: make(chan struct{})}
 	log := c.Log.With("auditor", cfg.ID)
 	var err error
-	if a.diary, err = auditlog.New(c.checkedMeta(), &c.Dials, c.now, cfg.ID, log); err != nil {
+	if a.diary, err = auditlog.New(c.checked, &c.Dials, c.Now, cfg.ID, log); err != nil {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
 	staging, pauses, cache := newStaging(&cfg, log), newPauseCopies(), driver.NewCache(cfg.Cache)
 	staging.YieldTo(func() error { return c.pressure.MetastoreDisk().Admit() })
-	a.host, err = c.newHost(cfg.ID, cfg.Tally, log, func(o *driver.Options) {
-		count := o.OnNote
-		o.OnNote = func(n core.Note) { count(n); a.diary.Note(n); c.auditing.note(a.diary.Process, n, a.diary.While) }
-		measure, jobs := o.OnAnswer, &jobTimes{measures: &cfg.Tally.measures}
-		o.OnAnswer = func(e core.Effect, r core.Reply, took time.Duration) {
-			measure(e, r, took)
-			jobs.answered(e, r, took)
-			a.diary.Answered(e, r)
-			pauses.answered(&e.Op, &r)
-		}
-		// An era that begins looks up thousands of streams. Few at a time leave etcd to the appends.
-		o.Widths.Gets, o.Widths.Scans = 2, max(4, c.Dials.MemberWidth/2)
-		o.Cache = cache
-		o.Cache.StageIn(staging)
-		yielding := &pressure.Yielding{Metastore: o.Meta, Gauge: &c.pressure, AtMost: time.Duration(c.Dials.PollEvery) * time.Millisecond / 20}
-		yielding.IsBehind = a.diary.IsBehind
-		o.Meta, o.Pause, o.Joins = yielding, yielding.Pause, duty.IsPerStream
-		o.Rewrites = func(p core.Path) bool { return keys.Queue(p.Branch(0)) == keys.Denorm }
-		o.Requests = make(map[core.Store]*driver.Budget, len(o.Stores))
-		for name := range o.Stores {
-			o.Requests[name] = driver.NewBudget(cfg.RequestsPerSecond, 64)
-		}
-		o.DeletesPerSecond = min(cmp.Or(cfg.DeletesPerSecond, cfg.RequestsPerSecond), cmp.Or(cfg.RequestsPerSecond, cfg.DeletesPerSecond))
-		if cfg.BytesPerSecond > 0 {
-			o.Bytes = driver.NewBudget(cfg.BytesPerSecond, int(min(cfg.BytesPerSecond, 8<<20)))
-			o.BeginsOutput = duty.BeginsOutput
-		}
-		o.Stores, o.Meta = c.guardedByClock(o.Meta)
-	})
+	cache.StageIn(staging)
+	a.host, err = c.AuditorHost(cfg.ID, AuditorParts{
+		Cache: cache, IsBehind: a.diary.IsBehind,
+		OnNote:         func(n core.Note) { a.diary.Note(n); c.auditing.note(a.diary.Process, n, a.diary.While) },
+		OnAnswer:       func(e core.Effect, r core.Reply) { a.diary.Answered(e, r); pauses.answered(&e.Op, &r) },
+		BytesPerSecond: cfg.BytesPerSecond, RequestsPerSecond: cfg.RequestsPerSecond, DeletesPerSecond: cfg.DeletesPerSecond,
+	}, cfg.Tally, log)
 	if err != nil {
 		staging.Close()
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)

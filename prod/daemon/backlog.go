@@ -28,7 +28,7 @@ type Backlog struct {
 }
 
 // Backlog reads the backlog of a queue.
-func (c *Cluster) Backlog(ctx context.Context, q keys.Queue) (Backlog, error) {
+func (c *Metadata) Backlog(ctx context.Context, q keys.Queue) (Backlog, error) {
 	all := make([]int, c.Dials.Shards)
 	for shard := range all {
 		all[shard] = shard
@@ -54,7 +54,7 @@ const (
 )
 
 // backlogOf reads the backlog of some shards of a queue.
-func (c *Cluster) backlogOf(ctx context.Context, q keys.Queue, shards []int, ahead core.Ms) (b Backlog, err error) {
+func (c *Metadata) backlogOf(ctx context.Context, q keys.Queue, shards []int, ahead core.Ms) (b Backlog, err error) {
 	now := WallClock()
 	grace := core.Ms(0)
 	if q == keys.Orphan {
@@ -177,7 +177,7 @@ func (a *auditing) all() []string {
 
 // heldShards is the shards that some auditors of this process hold. Each process tells the
 // backlog of its own shards, so that the sum over all processes is the cluster's.
-func (c *Cluster) heldShards(ctx context.Context, here []string) (held []int, err error) {
+func (c *Metadata) heldShards(ctx context.Context, here []string) (held []int, err error) {
 	var registered []string
 	from, end := keys.AuditorsRange()
 	if _, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {

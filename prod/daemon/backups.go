@@ -21,33 +21,24 @@ import (
 // DefaultBackupEvery stands for a Dials.BackupEvery of 0: production has no way to turn backups off.
 const DefaultBackupEvery = core.DefaultBackupEvery
 
-// newBackupHost makes a host for the machines of backup and restore, which do not pass the gate.
-func (c *Cluster) newBackupHost(log *slog.Logger) (*host, error) {
-	return c.newHost("backup", nil, log, func(o *driver.Options) {
-		o.Interceptor, o.ScanAt = nil, c.checkedMeta().Rows
-		o.Stores, _ = c.guardedByClock(o.Meta)
-	})
-}
-
-// runUnrecorded runs a machine that no journal records.
-func (c *Cluster) runUnrecorded(ctx context.Context, h *host, step driver.StepFunc) error {
-	ctx, cancel := c.forMachine(ctx)
-	defer cancel()
-	return h.driver.Run(ctx, step)
-}
-
-// runBackupMachine runs one machine of backup or restore to its verdict.
-func (c *Cluster) runBackupMachine(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (v core.Verdict, err error) {
-	h, err := c.newBackupHost(c.Log)
+// runInBuckets runs a machine that needs no row to its verdict.
+func (c *Buckets) runInBuckets(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (core.Verdict, error) {
+	h, err := c.BucketHost()
 	if err != nil {
-		return v, err
+		return core.Working, err
 	}
 	defer h.endAsCrash() // It holds no lease.
-	err = c.runUnrecorded(ctx, h, func(t core.Turn) bool {
-		v = step(t, &h.env)
-		return v != core.Working
-	})
-	return v, err
+	return h.RunToVerdict(ctx, step)
+}
+
+// runBackup runs a machine that takes a backup to its verdict.
+func (c *Cluster) runBackup(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (core.Verdict, error) {
+	h, err := c.BackupHost(c.Log)
+	if err != nil {
+		return core.Working, err
+	}
+	defer h.endAsCrash() // It holds no lease.
+	return h.RunToVerdict(ctx, step)
 }
 
 // backupTries is how often a command begins a backup that fails.
@@ -67,7 +58,7 @@ func (c *Cluster) takeBackup(ctx context.Context) (*backup.Backup, error) {
 			continue
 		}
 		m := backup.Backup{ClusterID: c.identity.ID, Known: known.Stores}
-		switch v, err := c.runBackupMachine(ctx, m.Step); {
+		switch v, err := c.runBackup(ctx, m.Step); {
 		case err != nil:
 			return nil, fmt.Errorf("back the metastore up: %w", err)
 		case v == core.Done:
@@ -97,7 +88,7 @@ func (c *Cluster) LastBackup(ctx context.Context, within time.Duration) error {
 		return nil
 	}
 	k := backup.Keeper{ClusterID: c.identity.ID}
-	_, err := c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
+	_, err := c.runBackup(ctx, func(t core.Turn, e *core.Env) core.Verdict {
 		if k.Once(t, e) {
 			return core.Done
 		}
@@ -110,8 +101,8 @@ func (c *Cluster) LastBackup(ctx context.Context, within time.Duration) error {
 }
 
 // listBackups lists the whole backups in the standard stores that answer.
-func (c *Cluster) listBackups(ctx context.Context) (list backup.List, err error) {
-	_, err = c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
+func (c *Buckets) listBackups(ctx context.Context) (list backup.List, err error) {
+	_, err = c.runInBuckets(ctx, func(t core.Turn, e *core.Env) core.Verdict {
 		if list.Run(t, e.Stores.ByClass[core.Standard]) {
 			return core.Done
 		}
@@ -123,9 +114,9 @@ func (c *Cluster) listBackups(ctx context.Context) (list backup.List, err error)
 	return list, err
 }
 
-func (c *Cluster) readManifest(ctx context.Context, b keys.Backup) (m format.Manifest, err error) {
+func (c *Buckets) readManifest(ctx context.Context, b keys.Backup) (m format.Manifest, err error) {
 	var read backup.Read
-	v, err := c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) (v core.Verdict) {
+	v, err := c.runInBuckets(ctx, func(t core.Turn, e *core.Env) (v core.Verdict) {
 		m, v = read.Manifest(t, e.Stores.ByClass[core.Standard], b)
 		return v
 	})
@@ -154,17 +145,15 @@ func readError(v core.Verdict, key string) error {
 
 // keepBackups runs an auditor's backup.Keeper and restore.Sweep until ctx ends.
 func (c *Cluster) keepBackups(ctx context.Context, auditor *host, diary *auditlog.Diary, idleEvery time.Duration, log *slog.Logger) {
-	if c.gate != nil {
-		c.gate.ExpectBackups()
-	}
+	c.Gate.ExpectBackups()
 	tasks := &backupTasks{c: c, diary: diary, log: log}
-	own, err := c.newBackupHost(log)
+	own, err := c.BackupHost(log)
 	if err != nil {
 		tasks.end("this auditor takes no backups", err)
 		return
 	}
 	defer own.endAsCrash()
-	gated, err := c.newHost("sweep", auditor.tally, log, func(o *driver.Options) { o.Stores, o.Meta = c.guardedByClock(o.Meta) })
+	gated, err := c.OperatorHost("sweep", auditor.tally, log)
 	if err != nil {
 		tasks.end("this auditor takes no backups", err)
 		return
@@ -173,7 +162,7 @@ func (c *Cluster) keepBackups(ctx context.Context, auditor *host, diary *auditlo
 	keep := func(h *host, machine func(*core.Env, *slog.Logger) driver.StepFunc) {
 		err := gate.ErrReconnected
 		for errors.Is(err, gate.ErrReconnected) {
-			err = c.runUnrecorded(ctx, h, machine(&auditor.env, log))
+			err = h.Run(ctx, machine(&auditor.env, log))
 		}
 		if errors.Is(err, driver.ErrBrokenMachine) {
 			tasks.end("a machine of the backups has failed: this is a bug", err)

@@ -42,7 +42,7 @@ func (c *Cluster) BackUp(ctx context.Context) (Backup, error) {
 }
 
 // Backups lists the whole backups, newest first.
-func (c *Cluster) Backups(ctx context.Context) ([]Backup, error) {
+func (c *Buckets) Backups(ctx context.Context) ([]Backup, error) {
 	list, err := c.listBackups(ctx)
 	all := make([]Backup, len(list.Backups))
 	for i, b := range list.Backups {
@@ -63,7 +63,7 @@ type BackupVerdict struct {
 }
 
 // VerifyBackups reads the retained backups and the change log since, as a restore would.
-func (c *Cluster) VerifyBackups(ctx context.Context) (v BackupVerdict, err error) {
+func (c *Buckets) VerifyBackups(ctx context.Context) (v BackupVerdict, err error) {
 	var verified []keys.Backup
 	for range backupTries { // An auditor may delete a backup while it is read.
 		list, err := c.listBackups(ctx)
@@ -92,7 +92,7 @@ func (c *Cluster) VerifyBackups(ctx context.Context) (v BackupVerdict, err error
 	return v, ctx.Err()
 }
 
-func (c *Cluster) verifyBackup(ctx context.Context, b keys.Backup, v *BackupVerdict) {
+func (c *Buckets) verifyBackup(ctx context.Context, b keys.Backup, v *BackupVerdict) {
 	m, err := c.readManifest(ctx, b)
 	if err != nil {
 		v.Problems = append(v.Problems, err.Error())
@@ -110,7 +110,7 @@ func (c *Cluster) verifyBackup(ctx context.Context, b keys.Backup, v *BackupVerd
 }
 
 // verifyLog adds to a verdict. It also returns an error if some of the problems are only a lack of answers.
-func (c *Cluster) verifyLog(ctx context.Context, store core.Store, since keys.Backup, v *BackupVerdict) (undecided error) {
+func (c *Buckets) verifyLog(ctx context.Context, store core.Store, since keys.Backup, v *BackupVerdict) (undecided error) {
 	for after, more := keys.LogEnd(since.Generation, since.Rev), true; more; {
 		page, err := c.objects[store].Do(ctx, core.List(store, keys.LogsPrefix, after, 1000), nil)
 		if page.Outcome != core.OK {
@@ -132,9 +132,9 @@ func (c *Cluster) verifyLog(ctx context.Context, store core.Store, since keys.Ba
 }
 
 // countRows reads parts or log objects. undecided is one of the problems that are no damage, or nil.
-func (c *Cluster) countRows(ctx context.Context, objects []string, abreast int) (n int64, problems []string, undecided error) {
+func (c *Buckets) countRows(ctx context.Context, objects []string, abreast int) (n int64, problems []string, undecided error) {
 	var reads core.Group[backup.Read]
-	if _, err := c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict {
+	if _, err := c.runInBuckets(ctx, func(t core.Turn, e *core.Env) core.Verdict {
 		if !reads.Run(t, len(objects), abreast, func(i int, read *backup.Read, t core.Turn) bool {
 			rows, v := read.Rows(t, e.Stores.ByClass[core.Standard], objects[i])
 			if n += int64(len(rows)); v != core.Working && v != core.Done {
@@ -165,11 +165,11 @@ func backupMetrics(m metric.Meter, c *Cluster) error {
 		return err
 	}
 	_, err = m.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
-		if c.gate == nil || len(c.auditing.all()) == 0 {
+		if len(c.auditing.all()) == 0 {
 			return nil
 		}
 		o.ObserveFloat64(interval, float64(c.Dials.BackupEvery)/1000)
-		if all, missing := c.gate.Backups(ctx); len(all) > 0 {
+		if all, missing := c.Gate.Backups(ctx); len(all) > 0 {
 			o.ObserveFloat64(age, float64(max(WallClock()-all[0].Began, 0))/1000)
 		} else if missing {
 			o.ObserveFloat64(age, math.Inf(1))

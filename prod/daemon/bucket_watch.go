@@ -22,10 +22,7 @@ const (
 // watchBucket labels the cluster's folder in a bucket, and reports what the next start would refuse or warn of,
 // until ctx ends.
 func (c *Cluster) watchBucket(ctx context.Context, name core.Store) {
-	s, ok := directStore(c.objects[name]).(*store.Store)
-	if !ok {
-		return
-	}
+	s := c.Bucket(name).Store
 	defer c.reportBucket(s.Bucket(), store.Verdict{}, nil)
 	var unfit error
 	for labelled, untilRecheck := false, recheckEvery; !c.isRetired(name); {
@@ -47,7 +44,7 @@ func (c *Cluster) watchBucket(ctx context.Context, name core.Store) {
 	}
 }
 
-func (c *Cluster) labelFolder(ctx context.Context, s *store.Store) bool {
+func (c *Buckets) labelFolder(ctx context.Context, s *store.Store) bool {
 	err := retry.Policy{Tries: 4, Backoff: time.Second, Within: admitWithin}.Do(ctx, func(ctx context.Context) (bool, error) {
 		err := s.LabelFolder(ctx)
 		return err == nil, err
@@ -66,7 +63,7 @@ func readSettings(ctx context.Context, s *store.Store) {
 }
 
 // recheck returns a refusal only if a second check confirms it.
-func (c *Cluster) recheck(ctx context.Context, s *store.Store) error {
+func (c *Buckets) recheck(ctx context.Context, s *store.Store) error {
 	once := func() error {
 		ctx, cancel := context.WithTimeout(ctx, max(admitWithin, admitRequests*c.s3.Latency()))
 		defer cancel()
@@ -93,13 +90,11 @@ func (c *Cluster) reportBucket(bucket string, v store.Verdict, unfit error) {
 }
 
 // versionedStores is usage.Report.Versioned.
-func (c *Cluster) versionedStores() map[core.Store]bool {
+func (c *Buckets) versionedStores() map[core.Store]bool {
 	all := map[core.Store]bool{}
-	for name, objects := range c.objects {
-		if s, ok := directStore(objects).(*store.Store); ok {
-			if versioned, known := s.Versioned(); known {
-				all[name] = versioned
-			}
+	for name, b := range c.byName {
+		if versioned, known := b.Versioned(); known {
+			all[name] = versioned
 		}
 	}
 	return all

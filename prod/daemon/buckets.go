@@ -5,12 +5,75 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"nova/core"
 	"nova/core/format"
+	"nova/prod/driver"
 	"nova/prod/store"
 )
+
+// Buckets is the object stores of a cluster, without its metastore.
+type Buckets struct {
+	*Base
+	Stores     core.Stores
+	Generation uint32
+
+	s3        *store.Endpoint
+	caches    []*store.Endpoint
+	byName    map[core.Store]Bucket
+	objects   map[core.Store]driver.ObjectStore // the Route of each
+	incidents driver.Incidents                  // of all that runs in this process
+	// forMachine returns a context that ends when a machine must forget what it has read.
+	forMachine func(context.Context) (context.Context, context.CancelFunc)
+
+	looks    bool // nothing is written
+	unprobed bool // the stores are not asked what they can do
+	move     move
+}
+
+// Bucket is one open store.
+type Bucket struct {
+	*store.Store
+	// Route leads through the object caches, and Uncached past them. Both are down until the store is admitted.
+	Route, Uncached driver.ObjectStore
+	IsLate          bool // it has not answered at the start
+}
+
+// newBuckets fills in the defaults of c, and returns buckets to which nothing was sent yet.
+func newBuckets(c *Config) (*Buckets, error) {
+	if c.Log == nil {
+		c.Log = slog.Default()
+	}
+	if err := c.Dials.Check(); err != nil {
+		return nil, fmt.Errorf("open the cluster: %w", err)
+	}
+	c.Dials = c.Dials.InProduction()
+	b := &Buckets{Base: newBase(c.Dials, c.Log), byName: map[core.Store]Bucket{}, objects: map[core.Store]driver.ObjectStore{}}
+	b.Spell, b.looks, b.unprobed = c.Spell, c.Looks, c.Unprobed
+	b.forMachine = func(ctx context.Context) (context.Context, context.CancelFunc) { return ctx, func() {} }
+	if c.Clock != nil {
+		b.clock = c.Clock
+	}
+	if c.S3.Now == nil {
+		c.S3.Now = b.Now
+	}
+	return b, nil
+}
+
+// Bucket returns an open store. Its Store is nil for any other name.
+func (c *Buckets) Bucket(name core.Store) Bucket { return c.byName[name] }
+
+// Close drops the connections to the stores. Nothing may be using them any more.
+func (c *Buckets) Close() {
+	c.Base.Close()
+	for _, end := range append(c.caches, c.s3) {
+		if end != nil {
+			end.Close()
+		}
+	}
+}
 
 // connectPlainly returns an endpoint of no cluster, which logs the progress of its listings.
 func (c *Config) connectPlainly() (*store.Endpoint, error) {
@@ -62,15 +125,15 @@ func findCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 
 // openBuckets opens the stores of a cluster without asking etcd. A class without buckets gets the
 // standard ones.
-func openBuckets(ctx context.Context, c Config, cluster format.Cluster) (*Cluster, error) {
+func openBuckets(ctx context.Context, c Config, cluster format.Cluster) (*Buckets, error) {
 	if c.Caches = nil; len(c.Buckets[core.Express]) == 0 {
 		c.Buckets[core.Express] = c.Buckets[core.Standard]
 	}
-	cl, err := newCluster(&c)
+	cl, err := newBuckets(&c)
 	if err != nil {
 		return nil, err
 	}
-	cl.identity.Cluster, cl.unprobed = cluster, true
+	cl.identity.Cluster = cluster
 	for _, b := range c.buckets() {
 		cl.identity.Stores = append(cl.identity.Stores, core.Store(b.Name))
 	}
@@ -83,19 +146,19 @@ func openBuckets(ctx context.Context, c Config, cluster format.Cluster) (*Cluste
 
 // OpenBackups opens the standard buckets alone, for Backups and VerifyBackups. It sends nothing to
 // etcd. Which is the cluster's name or id; it may be empty if the buckets hold only one.
-func OpenBackups(ctx context.Context, c Config, which string) (*Cluster, error) {
+func OpenBackups(ctx context.Context, c Config, which string) (*Buckets, error) {
 	cluster, err := findCluster(ctx, &c, which)
 	if err != nil {
 		return nil, err
 	}
-	c.Buckets[core.Express] = nil
+	c.Buckets[core.Express], c.Unprobed = nil, true
 	return openBuckets(ctx, c, cluster)
 }
 
 var errNoBackupFound = errors.New("the standard buckets hold no backup: name all of them; a cluster in format 1 has none before nova upgrade")
 
 // newestManifest reads the manifest of the newest retained backup that has an intact one.
-func (c *Cluster) newestManifest(ctx context.Context) (format.Manifest, error) {
+func (c *Buckets) newestManifest(ctx context.Context) (format.Manifest, error) {
 	list, failed := c.listBackups(ctx)
 	for _, b := range list.Restorable() {
 		m, err := c.readManifest(ctx, b)
@@ -108,7 +171,7 @@ func (c *Cluster) newestManifest(ctx context.Context) (format.Manifest, error) {
 }
 
 // hasBucket reports whether a bucket says that it is the cluster's.
-func (c *Cluster) hasBucket(ctx context.Context, b store.Bucket) bool {
+func (c *Buckets) hasBucket(ctx context.Context, b store.Bucket) bool {
 	store, err := c.s3.Store(core.Store(b.Name), b)
 	return err == nil && store.BelongsTo(ctx, c.identity.Cluster) == nil
 }

@@ -15,7 +15,7 @@ import (
 // connectCaches prepares a client for every cache of the tier. The caches are S3
 // endpoints with path-style addresses; they see the credentials of the store, or
 // others of their own.
-func (c *Cluster) connectCaches(from *Config) error {
+func (c *Buckets) connectCaches(from *Config) error {
 	if from.S3.Cloud != nil && len(from.Caches) > 0 {
 		return errors.New("object caches serve only S3")
 	}
@@ -35,7 +35,7 @@ func (c *Cluster) connectCaches(from *Config) error {
 }
 
 // behindCaches is a store whose deletes go through the caches, if there are any.
-func (c *Cluster) behindCaches(from *Config, direct driver.ObjectStore, name core.Store, b store.Bucket) (driver.ObjectStore, error) {
+func (c *Buckets) behindCaches(from *Config, direct driver.ObjectStore, name core.Store, b store.Bucket) (driver.ObjectStore, error) {
 	if len(c.caches) == 0 {
 		return direct, nil
 	}
@@ -54,24 +54,10 @@ func (c *Cluster) behindCaches(from *Config, direct driver.ObjectStore, name cor
 }
 
 // uncachedStores is the stores without the caches before them. A late store stays down until it is admitted.
-func (c *Cluster) uncachedStores() map[core.Store]driver.ObjectStore {
+func (c *Buckets) uncachedStores() map[core.Store]driver.ObjectStore {
 	all := make(map[core.Store]driver.ObjectStore, len(c.objects))
-	for name, store := range c.objects {
-		all[name] = directStore(store)
-		if late, isLate := store.(*lateStore); isLate {
-			all[name] = &lateStore{ObjectStore: all[name], reached: late.reached}
-		}
+	for name, b := range c.byName {
+		all[name] = b.Uncached
 	}
 	return all
-}
-
-// directStore is the store itself, without the caches before it.
-func directStore(s driver.ObjectStore) driver.ObjectStore {
-	for {
-		before, ok := s.(interface{ BehindCaches() driver.ObjectStore })
-		if !ok {
-			return s
-		}
-		s = before.BehindCaches()
-	}
 }

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,19 +15,6 @@ import (
 	"nova/prod/driver"
 	"nova/prod/store"
 )
-
-// counted is a store that counts its deletes.
-type counted struct {
-	driver.ObjectStore
-	deletes int
-	keys    []string
-}
-
-func (c *counted) Delete(_ context.Context, keys []string) ([]core.Reply, error) {
-	c.deletes += len(keys)
-	c.keys = append(c.keys, keys...)
-	return make([]core.Reply, len(keys)), nil
-}
 
 func readAll(t *testing.T, r io.ReadCloser) string {
 	t.Helper()
@@ -64,7 +50,7 @@ func testDeletesGoThroughTheCaches(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	reader := store.Config{URL: url, Dial: stores.DialContext, Region: config.S3.Region, Credentials: own, Cluster: c.identity.Cluster}
+	reader := store.Config{URL: url, Dial: stores.DialContext, Region: config.S3.Region, Credentials: own, Cluster: c.Identity().Cluster}
 	end, err := store.Connect(reader)
 	if err != nil {
 		t.Fatal(err)
@@ -74,14 +60,13 @@ func testDeletesGoThroughTheCaches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	guarded, _ := c.guardedByClock(nil)
-	audit := guarded["nova-standard"]
+	audit := c.Bucket("nova-standard").Route
 	var keys []string
 	stores.AllowDamage() // Nothing watches these objects.
 	for i := range 3 {
 		keys = append(keys, fmt.Sprintf("data/b c/%d@1~%d", i, i))
 		body := &driver.Body{N: 3, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("val")) }}
-		if r, err := directStore(c.objects["nova-standard"]).Do(t.Context(), core.Create(core.Obj{Store: "nova-standard", Key: keys[i]}, nil, c.Dials.NotAfter(WallClock())), body); r.Outcome != core.OK {
+		if r, err := c.Bucket("nova-standard").Store.Do(t.Context(), core.Create(core.Obj{Store: "nova-standard", Key: keys[i]}, nil, c.Dials.NotAfter(WallClock())), body); r.Outcome != core.OK {
 			t.Fatal(r, err)
 		}
 		for range 2 {
@@ -114,7 +99,7 @@ func testDeletesGoThroughTheCaches(t *testing.T) {
 			if r[i].Outcome != core.OK || err != nil {
 				t.Error(keys[i], r[i], err)
 			}
-			if r, _ := directStore(c.objects["nova-standard"]).Do(t.Context(), core.Stat(core.Obj{Store: "nova-standard", Key: keys[i]}), nil); r.Outcome != core.Absent {
+			if r, _ := c.Bucket("nova-standard").Store.Do(t.Context(), core.Stat(core.Obj{Store: "nova-standard", Key: keys[i]}), nil); r.Outcome != core.Absent {
 				t.Errorf("%s stands: %v", keys[i], r.Outcome)
 			}
 		}

@@ -2,13 +2,13 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
 	"nova/core"
 	"nova/internal/retry"
-	"nova/prod/driver"
 	"nova/prod/gate"
 	"nova/prod/meta"
 )
@@ -17,23 +17,9 @@ import (
 // whole seconds.
 const dateTolerance = core.Ms(1500)
 
-// guardedByClock returns the stores and the metastore as an auditor may use them. Every grace is
-// measured by the clock of the process. So while that clock and the stores' clocks disagree by
-// more than the allowed skew, nothing is deleted, and no date is written by which something
+// clockGuard compares the clock of the process with the stores' clocks. Every grace is measured by the first. So while
+// they disagree by more than the allowed skew, an auditor deletes nothing, and writes no date by which something
 // will be deleted later: a watermark, a second look, the end of a grace (G11, C7).
-func (c *Cluster) guardedByClock(meta meta.Metastore) (map[core.Store]driver.ObjectStore, meta.Metastore) {
-	h := newClockGuard(c)
-	all := make(map[core.Store]driver.ObjectStore, len(c.objects))
-	for name, s := range c.objects {
-		if home := c.Stores.Home(core.Standard); name != home {
-			s = &slotKeeper{ObjectStore: s, home: home, ask: c.objects[home]}
-		}
-		all[name] = &guardedStore{ObjectStore: s, clockGuard: h}
-	}
-	return all, &guardedMetastore{Metastore: meta, clockGuard: h}
-}
-
-// clockGuard compares the clock of the process with the stores' clocks.
 type clockGuard struct {
 	skew      func() (ahead core.Ms, known bool)
 	allowed   core.Ms
@@ -41,7 +27,7 @@ type clockGuard struct {
 	lastAsked atomic.Int64          // when, on the monotonic clock
 }
 
-func newClockGuard(c *Cluster) *clockGuard {
+func newClockGuard(c *Buckets) *clockGuard {
 	h := &clockGuard{skew: c.s3.Skew, allowed: c.Dials.Skew + dateTolerance, ask: c.askClock}
 	if c.Dials.Skew > 2*dateTolerance { // what cannot be read off a date comes out of the allowance
 		h.allowed = c.Dials.Skew - dateTolerance
@@ -56,7 +42,7 @@ const askEvery = time.Second
 var began = time.Now()
 
 // askClock sends a small request to a store, whose answer shows the clock.
-func (c *Cluster) askClock(ctx context.Context) {
+func (c *Buckets) askClock(ctx context.Context) {
 	home := c.Stores.Home(core.Standard)
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -80,6 +66,19 @@ func (h *clockGuard) checkClock(ctx context.Context, what string, n int) error {
 	return nil
 }
 
+// Lead returns how far this process's clock is certainly ahead of the store's. It fails if that is unknown, or more
+// than allowed.
+func (h *clockGuard) Lead(ctx context.Context) (core.Ms, error) {
+	storeAhead, known := h.measure(ctx)
+	switch {
+	case !known:
+		return 0, errors.New("no answer of a store has shown its clock yet")
+	case -storeAhead > h.allowed:
+		return 0, errors.New("this process's clock is ahead of the store's: set the clocks")
+	}
+	return max(0, -storeAhead-dateTolerance), nil
+}
+
 // measure returns how far the store's clock is ahead. If the clocks disagree, it asks now and then.
 func (h *clockGuard) measure(ctx context.Context) (core.Ms, bool) {
 	ahead, known := h.skew()
@@ -93,22 +92,9 @@ func (h *clockGuard) measure(ctx context.Context) (core.Ms, bool) {
 	return ahead, known
 }
 
-// guardedStore is a store to which no delete is sent while the clocks disagree.
-type guardedStore struct {
-	driver.ObjectStore
-	*clockGuard
-}
-
-// Delete deletes, unless the clocks disagree.
-func (s *guardedStore) Delete(ctx context.Context, keys []string) ([]core.Reply, error) {
-	if err := s.checkClock(ctx, "deletes", len(keys)); err != nil {
-		replies := make([]core.Reply, len(keys))
-		for i := range replies {
-			replies[i].Outcome = core.Refused
-		}
-		return replies, err
-	}
-	return s.ObjectStore.Delete(ctx, keys)
+// checkDelete is a driver.DeleteCheck.
+func (h *clockGuard) checkDelete(ctx context.Context, _ core.Store, objects []string) error {
+	return h.checkClock(ctx, "deletes", len(objects))
 }
 
 // guardedMetastore is a metastore to which no transaction is sent while the clocks disagree. Reads
@@ -129,7 +115,7 @@ func (m *guardedMetastore) Txn(ctx context.Context, ws []core.Write) (core.Reply
 // whileClockIsAsUnproven sets what is unproven of a directory's clock, and returns a context that ends when that changes.
 // The machine is then dropped and begun again, as after a reconnection. A new jump stops its writes for far longer than
 // it takes to notice.
-func (c *Cluster) whileClockIsAsUnproven(ctx context.Context, unproven *core.Unproven) (_ context.Context, stop func()) {
+func (c *Buckets) whileClockIsAsUnproven(ctx context.Context, unproven *core.Unproven) (_ context.Context, stop func()) {
 	if c.s3.Backend() == nil {
 		return ctx, func() {}
 	}

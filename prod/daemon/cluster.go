@@ -2,14 +2,11 @@ package daemon
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/url"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -19,7 +16,6 @@ import (
 	"nova/core/keys"
 	"nova/internal/reload"
 	"nova/internal/remedy"
-	"nova/prod/driver"
 	"nova/prod/gate"
 	"nova/prod/internal/inuse"
 	"nova/prod/journal"
@@ -33,6 +29,8 @@ import (
 type Config struct {
 	// Meta holds the cluster's rows; see etcd.Database.
 	Meta meta.Database
+	// Postgres is Meta again if that is PostgreSQL, and otherwise nil.
+	Postgres SelfChecking
 	// S3 is the endpoint that serves all buckets.
 	S3 store.Config
 	// Buckets are the S3 buckets of each class. The first of a class is the home
@@ -86,65 +84,37 @@ func (c *Config) Bucket(s core.Store) store.Bucket {
 	return store.Bucket{Name: string(s)}
 }
 
-// Cluster is the metastore and the stores of a cluster as one process has opened them. All
-// processes of a cluster must agree on which stores serve a class, and on the generation.
+// Cluster is both the metastore and the buckets of a cluster, as one process has opened them. It also holds what the
+// roles in that process share. All processes of a cluster must agree on which stores serve a class, and on the generation.
 type Cluster struct {
-	Dials      core.Dials
-	Stores     core.Stores
-	Generation uint32
-	Log        *slog.Logger
+	*Base
+	*Metadata
+	*Buckets
+
+	// Gate is nil for whoever only reads, or restores. Stars and auditors need one.
+	Gate *gate.Gate
 	// Journal records every machine that is started from now on; nil records none. Whoever
 	// opened the journal closes it, once nothing of the cluster runs any more.
 	Journal *journal.Journal
 	// Memory is what stars and sessions that are started from now on draw from.
 	Memory *Memory
-	Where  url.Values     // see Config
-	Spell  remedy.Speller // see Config
-
-	identity format.Membership // as it was read at the start
-	clock    func() core.Ms    // nil is WallClock
-	meta     meta.Database
-	s3       *store.Endpoint
-	caches   []*store.Endpoint
-	objects  map[core.Store]driver.ObjectStore
-	gate     *gate.Gate // nil for whoever only looks, or restores
-	unprobed bool       // the stores are not asked what they can do
-	move     move
+	Where  url.Values // see Config
 
 	embedsMetastore bool // the metastore runs in this process
 
-	latest       atomic.Pointer[format.Membership] // as it was read last; nil: as at the start
 	replications replications
-
-	incidents driver.Incidents // of all that runs in this process
-	auditing  auditing
-	running   running
-	kept      inuse.Streams
-	pressure  pressure.Gauge
-	peers     usage.Peers
-	basins    *usage.Basins // nil until BasinUsage
-	basinOnce sync.Once
-	files     usage.Files
-	usageOnce sync.Once
-	usage     *usage.Monitor // nil until ReportUsage
-	looks     bool           // nothing is written
-
-	life       context.Context // ends with Close
-	end        context.CancelFunc
-	background sync.WaitGroup // what runs until then, unless it ends by itself
+	auditing     auditing
+	running      running
+	kept         inuse.Streams
+	pressure     pressure.Gauge
+	peers        usage.Peers
+	basins       *usage.Basins // nil until BasinUsage
+	basinOnce    sync.Once
+	files        usage.Files
+	usageOnce    sync.Once
+	usage        *usage.Monitor // nil until ReportUsage
 
 	credentials *reload.Credentials // nil: they never change
-}
-
-// WallClock is the clock of every process of production: the wall clock in ms.
-func WallClock() core.Ms { return core.Ms(time.Now().UnixMilli()) }
-
-// now reads the clock of the process.
-func (c *Cluster) now() core.Ms {
-	if c.clock == nil {
-		return WallClock()
-	}
-	return c.clock()
 }
 
 // Open opens a cluster that Init has made. It compares which cluster the metastore and every
@@ -163,7 +133,7 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	}
 	cl.background.Go(cl.watchOutages)
 	cl.watchCredentials(&c)
-	cl.watchDatabase()
+	cl.watchDatabase(c.Postgres)
 	if cloud := c.S3.Cloud; cloud != nil {
 		cl.Log.Info(cloud.About().Caveat())
 	}
@@ -177,66 +147,27 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 
 // newCluster fills in the defaults of c, and returns a cluster that has sent nothing yet.
 func newCluster(c *Config) (*Cluster, error) {
-	if c.Log == nil {
-		c.Log = slog.Default()
-	}
-	if err := c.Dials.Check(); err != nil {
-		return nil, fmt.Errorf("open the cluster: %w", err)
+	b, err := newBuckets(c)
+	if err != nil {
+		return nil, err
 	}
 	if c.Meta == nil {
 		return nil, errors.New("open the cluster: no metastore given")
 	}
-	c.Dials = c.Dials.InProduction()
-	cl := &Cluster{Dials: c.Dials, Log: c.Log, Memory: NewMemory(ProcessMemory), meta: c.Meta, objects: map[core.Store]driver.ObjectStore{}, looks: c.Looks, clock: c.Clock}
-	cl.Spell, cl.embedsMetastore = c.Spell, c.EmbedsMetastore
-	cl.unprobed, cl.Where = c.Unprobed, c.Where
+	cl := b.WithRows(c.Meta)
+	cl.Where, cl.embedsMetastore = c.Where, c.EmbedsMetastore
 	cl.pressure.Embedded, cl.pressure.MostWaitingRows = c.EmbedsMetastore, c.MostWaitingRows
 	cl.pressure.MeasureDisk = c.MetastoreDisk
 	if local := c.S3.Backend; local != nil {
 		cl.pressure.Disk = func() error { return cl.admitToDisk(local.Disk()) }
 	}
-	if c.S3.Now == nil {
-		c.S3.Now = cl.now
-	}
-	cl.life, cl.end = context.WithCancel(context.Background())
 	return cl, nil
 }
 
-// OpenMetastore opens a cluster without its stores, for those who only look at what the
-// metastore knows. It reads two rows, and writes nothing. The dials that processes agree on are those of the
-// cluster.
-func OpenMetastore(ctx context.Context, db meta.Database, dials core.Dials, log *slog.Logger) (*Cluster, error) {
-	cl := &Cluster{Dials: dials, Log: log, meta: db}
-	cl.life, cl.end = context.WithCancel(context.Background())
-	ctx, cancel := context.WithTimeoutCause(ctx, meta.ScanTimeout, meta.ErrScanTimeout)
-	defer cancel()
-	session, err := cl.metastore()
-	if err == nil {
-		err = checkNotFormat0(ctx, session)
-	}
-	if err == nil {
-		cl.identity, _, err = readMembership(ctx, session)
-		cl.identity.Adopt(&cl.Dials)
-	}
-	if cause := context.Cause(ctx); err != nil && cause != nil {
-		err = cause
-	}
-	if err == nil && cl.identity.ID == "" {
-		err = errNoCluster
-	}
-	if err != nil {
-		cl.Close()
-		return nil, fmt.Errorf("open the cluster: %w", err)
-	}
-	return cl, nil
-}
-
-// Identity says who the cluster is, and which stores are its own.
-func (c *Cluster) Identity() format.Membership { return c.identity }
-
-// Count counts the rows of [from, end).
-func (c *Cluster) Count(ctx context.Context, from, end string) (int64, error) {
-	return c.meta.Count(ctx, from, end)
+// WithRows joins the buckets with a metastore that is not compared with them, such as one that a restore fills.
+// The cluster has no gate. Its Close closes the buckets.
+func (c *Buckets) WithRows(db meta.Database) *Cluster {
+	return &Cluster{Base: c.Base, Metadata: newMetadata(c.Base, db), Buckets: c, Memory: NewMemory(ProcessMemory)}
 }
 
 func (c *Cluster) open(ctx context.Context, from *Config) error {
@@ -262,7 +193,7 @@ func (c *Cluster) open(ctx context.Context, from *Config) error {
 	if err := c.checkAgreement(); err != nil {
 		return err
 	}
-	c.move.expect(c.identity, from)
+	c.move.expect(c.identity, from, c.readProgress)
 	return c.connect(ctx, from)
 }
 
@@ -314,95 +245,9 @@ func (c *Cluster) readGeneration(ctx context.Context, m meta.Session) (uint32, e
 // Close drops the connections to the stores. Nothing of the cluster may be running
 // any more; the metastore is its owner's to close.
 func (c *Cluster) Close() {
-	c.end()
-	c.background.Wait()
-	if c.gate != nil {
-		c.gate.Close()
+	c.Base.Close()
+	if c.Gate != nil {
+		c.Gate.Close()
 	}
-	for _, end := range append(c.caches, c.s3) {
-		if end != nil {
-			end.Close()
-		}
-	}
-}
-
-// metastore is a metastore with a session of its own. It sends nothing yet.
-func (c *Cluster) metastore() (meta.Session, error) {
-	return c.checkedMeta().Session(c.Dials.SessionTTL, c.Log)
-}
-
-// processName names one start of one process: no other has this name, ever.
-func processName(id string) string {
-	return id + "-" + strings.ToLower(rand.Text()[:10])
-}
-
-// host is what every process of production has: a session of its own, a driver,
-// and the environment of its machines.
-type host struct {
-	env    core.Env
-	meta   meta.Session
-	driver *driver.Driver
-	tally  *Tally
-}
-
-// newHost makes a host for the process id. change may adjust the driver's
-// options.
-func (c *Cluster) newHost(id string, tally *Tally, log *slog.Logger, change func(*driver.Options)) (*host, error) {
-	return c.newHostWithTTL(c.Dials.SessionTTL, id, tally, log, change)
-}
-
-func (c *Cluster) newHostWithTTL(ttl core.Ms, id string, tally *Tally, log *slog.Logger, change func(*driver.Options)) (*host, error) {
-	meta, err := c.checkedMeta().Session(ttl, c.Log)
-	if err != nil {
-		return nil, err
-	}
-	if tally == nil {
-		tally = &Tally{}
-	}
-	o := driver.Options{Dials: c.Dials, Meta: pressure.Metastore{Metastore: meta, Gauge: &c.pressure}, Space: c.pressure.Space, Stores: c.objects, Retired: c.isRetired, Now: c.now, OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents}
-	o.JoinedScans, o.JoinedDelay = meta, c.pressure.Delay
-	o.Unhedged = !c.s3.About().Networked
-	if c.gate != nil {
-		o.Interceptor = c.gate
-	}
-	if change != nil {
-		change(&o)
-	}
-	d, err := driver.New(o)
-	if err != nil {
-		return nil, err
-	}
-	env := core.Env{Dials: c.Dials.InProduction(), Stores: c.Stores, Process: processName(id), Generation: c.Generation}
-	return &host{env: env, meta: meta, driver: d, tally: tally}, nil
-}
-
-// releaseLeases ends the host: what it holds by lease goes at once, so that others need
-// not wait. Nothing of it may be running any more.
-func (h *host) releaseLeases(ctx context.Context) error {
-	h.driver.Close()
-	return h.meta.Close(ctx)
-}
-
-// endAsCrash ends the host as a crash would: what it holds by lease stays until the
-// lease runs out.
-func (h *host) endAsCrash() {
-	h.driver.Close()
-	gone, cancel := context.WithCancel(context.Background())
-	cancel()
-	_ = h.meta.Close(gone) // its only failure is that the lease was not revoked
-}
-
-// Markers counts the markers that stand, by queue, ripe or not.
-func (c *Cluster) Markers(ctx context.Context) (map[string]int64, error) {
-	all := map[string]int64{}
-	for q := range keys.Queue(keys.Queues) {
-		from, _ := keys.MarkersRange(q, 0)
-		_, end := keys.MarkersRange(q, keys.MaxShards-1)
-		n, err := c.meta.Count(ctx, from, end)
-		if err != nil {
-			return nil, fmt.Errorf("count the markers of queue %s: %w", q, err)
-		}
-		all[q.String()] = n
-	}
-	return all, nil
+	c.Buckets.Close()
 }

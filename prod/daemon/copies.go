@@ -10,7 +10,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"nova/prod/mirror"
-	"nova/prod/store"
 )
 
 // copiesReadEvery bounds the requests that scrapes send to a bucket for the history of its copies.
@@ -56,9 +55,9 @@ func copyMetrics(m metric.Meter, c *Cluster) error {
 	return err
 }
 
-func (c *Cluster) copyHistory(ctx context.Context) (mirror.History, error) {
-	home, opened := directStore(c.objects[c.identity.Home()]).(*store.Store)
-	if !opened || slices.Contains(c.incidents.Away(), string(home.Name())) {
+func (c *Buckets) copyHistory(ctx context.Context) (mirror.History, error) {
+	home := c.Bucket(c.identity.Home()).Store
+	if home == nil || slices.Contains(c.incidents.Away(), string(home.Name())) {
 		return mirror.History{}, errStoreUnavailable
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)

@@ -20,17 +20,16 @@ func (c *Cluster) watchCredentials(from *Config) {
 	}
 }
 
-// selfChecking is a metastore that finds problems which no request shows; see postgres.Database.
-type selfChecking interface {
+// SelfChecking is a metastore that finds problems which no request shows; see postgres.Database.
+type SelfChecking interface {
 	StartProblem() error
 	VacuumNote() string
 }
 
 // watchDatabase puts them into the status and the metrics. It sends nothing, so the metrics have them
 // also while the metastore takes no report.
-func (c *Cluster) watchDatabase() {
-	db, ok := c.meta.(selfChecking)
-	if !ok {
+func (c *Cluster) watchDatabase(db SelfChecking) {
+	if db == nil {
 		return
 	}
 	c.WatchFile("postgres", func(ctx context.Context, report func(error)) {

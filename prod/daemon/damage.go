@@ -46,7 +46,7 @@ func (d DamagedObject) String() string {
 }
 
 // DamagedObjects calls f for every object that is recorded as lacking a copy.
-func (c *Cluster) DamagedObjects(ctx context.Context, f func(DamagedObject) error) error {
+func (c *Metadata) DamagedObjects(ctx context.Context, f func(DamagedObject) error) error {
 	from, end := keys.DamagedCopiesRange()
 	_, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
 		object, badKey := keys.ParseDamagedCopies(r.Key)
@@ -60,7 +60,7 @@ func (c *Cluster) DamagedObjects(ctx context.Context, f func(DamagedObject) erro
 
 // CountDamage counts the spans and entries that have records without an intact copy, and the objects
 // that lack a copy, as far as they are recorded.
-func (c *Cluster) CountDamage(ctx context.Context) (records, copies int64, err error) {
+func (c *Metadata) CountDamage(ctx context.Context) (records, copies int64, err error) {
 	from, end := keys.DamagedRecordsRange()
 	if records, err = c.Count(ctx, from, end); err != nil {
 		return 0, 0, err
@@ -71,20 +71,20 @@ func (c *Cluster) CountDamage(ctx context.Context) (records, copies int64, err e
 }
 
 // DamageIn calls f for the recorded ranges of a stream that have no intact copy.
-func (c *Cluster) DamageIn(ctx context.Context, stream uint64, f func(MissingRange) error) error {
+func (c *Metadata) DamageIn(ctx context.Context, stream uint64, f func(MissingRange) error) error {
 	from, end := keys.StreamDamageRange(stream)
 	return c.damagedRanges(ctx, from, end, f)
 }
 
 // damagedRanges calls f for the live records that rows of damage/records name.
-func (c *Cluster) damagedRanges(ctx context.Context, from, end string, f func(MissingRange) error) error {
+func (c *Metadata) damagedRanges(ctx context.Context, from, end string, f func(MissingRange) error) error {
 	_, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
 		id, first, badKey := keys.ParseDamagedRecords(r.Key)
 		damage, badValue := format.DecodeDamagedRecords(r.Val)
 		if badKey != nil || badValue != nil {
 			return nil // nova verify reports such a row
 		}
-		page, err := c.placesAt(ctx, id, first, 1)
+		page, err := c.placesAt(ctx, anyStore, id, first, 1)
 		i := slices.IndexFunc(page.places, func(p plan.Place) bool { return p.First == first && p.Replicas[0].Key == damage.Object })
 		if err != nil || i < 0 { // An auditor deletes a row that has outlived its records.
 			return err
@@ -115,6 +115,9 @@ func rangesOf(id uint64, stream *format.Stream, place *plan.Place, damage *forma
 	return all
 }
 
+// anyStore is for whoever needs only the keys of the objects.
+var anyStore = core.Stores{ByClass: [core.Classes][]core.Store{core.Standard: {""}}}
+
 // placePage is where some consecutive records of a stream are.
 type placePage struct {
 	stream *format.Stream
@@ -124,7 +127,7 @@ type placePage struct {
 
 // placesAt reads some refs of a stream, from the one that covers a record, and returns where their
 // live records are. It returns none only if the stream has no more, or is deleted.
-func (c *Cluster) placesAt(ctx context.Context, id, record uint64, refs int) (found placePage, err error) {
+func (c *Metadata) placesAt(ctx context.Context, stores core.Stores, id, record uint64, refs int) (found placePage, err error) {
 	descriptor, err := c.row(ctx, keys.Stream(id))
 	if err != nil || descriptor.Rev == 0 {
 		return placePage{}, err
@@ -135,10 +138,6 @@ func (c *Cluster) placesAt(ctx context.Context, id, record uint64, refs int) (fo
 	}
 	trim, err := c.row(ctx, keys.Trim(id))
 	watermark, _ := format.DecodeNumber(trim.Val) // Without one, every record counts as live.
-	stores := c.Stores
-	if len(stores.ByClass[core.Standard]) == 0 { // Whoever opens etcd alone needs only the objects' keys.
-		stores.ByClass[core.Standard] = []core.Store{""}
-	}
 	for record = max(record, watermark); err == nil && found.places == nil; {
 		from, end := keys.RefRange(id, record)
 		page, err := c.meta.Rows(ctx, 0, from, end, refs)
@@ -160,12 +159,6 @@ func (c *Cluster) placesAt(ctx context.Context, id, record uint64, refs int) (fo
 		}
 	}
 	return found, err
-}
-
-// row reads one row. Rev 0 means that it is absent.
-func (c *Cluster) row(ctx context.Context, key string) (row core.Row, err error) {
-	_, err = c.Rows(ctx, 0, key, key+"\x00", func(r core.Row) error { row = r; return nil })
-	return row, err
 }
 
 // AcceptDamage is AcceptLost for the damaged or missing records of one settled object.

@@ -7,7 +7,6 @@ import (
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/transcript"
-	"nova/prod/driver"
 )
 
 // Decommission takes a star out of use for good, as far as it goes: done says
@@ -17,10 +16,10 @@ import (
 // It is a host of its own: it holds settlement claims under its session, and like
 // an auditor it neither deletes nor writes while its clock and the stores' disagree.
 func (s *Session) Decommission(ctx context.Context, o admin.Order, progress func(admin.Report)) (done bool, r admin.Report, err error) {
-	if s.c.gate != nil { // A restore may undo the record, and a star of that name then writes new slots.
-		s.c.gate.ShortenLease()
+	if s.c.Gate != nil { // A restore may undo the record, and a star of that name then writes new slots.
+		s.c.Gate.ShortenLease()
 	}
-	h, err := s.c.newHost("operator", nil, s.c.Log, func(o *driver.Options) { o.Stores, o.Meta = s.c.guardedByClock(o.Meta) })
+	h, err := s.c.OperatorHost("operator", nil, s.c.Log)
 	if err != nil {
 		return false, r, fmt.Errorf("decommission star %s: %w", o.Star, err)
 	}

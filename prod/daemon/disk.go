@@ -15,15 +15,15 @@ func (c *Cluster) admitToDisk(disk store.Disk) error {
 		return err
 	}
 	var list backup.List
-	if c.gate != nil {
-		list = c.gate.LastListing()
+	if c.Gate != nil {
+		list = c.Gate.LastListing()
 	}
-	outlook := erasure.Of(&c.Dials, &list, c.now())
+	outlook := erasure.Of(&c.Dials, &list, c.Now())
 	return fmt.Errorf("%w. %s", err, outlook.ForFullDisk())
 }
 
 // DiskRoom returns how many more bytes the server's disk takes before appends are refused, or nil if it has buckets.
-func (c *Cluster) DiskRoom() *int64 {
+func (c *Buckets) DiskRoom() *int64 {
 	disk := c.s3.Disk()
 	if disk.Bytes == 0 {
 		return nil

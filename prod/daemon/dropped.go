@@ -91,7 +91,7 @@ func (c *Cluster) tailOf(ctx context.Context, object core.Obj) (*format.Tail, er
 
 // CountCuts counts the chains that were cut, and whose slots behind the cut are not deleted yet. Dropped
 // finds records only there.
-func (c *Cluster) CountCuts(ctx context.Context) (n int64, err error) {
+func (c *Metadata) CountCuts(ctx context.Context) (n int64, err error) {
 	_, err = c.Rows(ctx, 0, "chain/", keys.PrefixEnd("chain/"), func(r core.Row) error {
 		_, _, part, _ := keys.ParseChain(r.Key) // nova verify reports foreign and damaged rows.
 		if head, _ := format.DecodeChainHead(r.Val); part == keys.PartHead && head.State == format.ChainSwept {

@@ -42,16 +42,6 @@ func checkCurrent(m format.Membership) error {
 	return fmt.Errorf("%s has %s, and this release serves only format %s: %w", m.Cluster, m.Upgrade, format.Newest(), ErrOldFormat)
 }
 
-// ReadMembership reads the cluster's row as it is now.
-func (c *Cluster) ReadMembership(ctx context.Context) (format.Membership, core.Version, error) {
-	meta, err := c.metastore()
-	if err != nil {
-		return format.Membership{}, core.Version{}, err
-	}
-	m, at, err := readMembership(ctx, meta)
-	return m, at, errors.Join(err, meta.Close(ctx))
-}
-
 // WatchFormat returns an ErrUnknownFormat once the cluster has a format of a later release, and
 // another error once it has another home or its metastore is refused: the process must stop then, even if
 // it runs no star or auditor. It returns nil when the cluster is closed.

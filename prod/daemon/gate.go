@@ -13,7 +13,6 @@ import (
 	"nova/internal/remedy"
 	"nova/internal/retry"
 	"nova/prod/gate"
-	"nova/prod/meta"
 )
 
 // Errors of Open and Init, and of a star or an auditor that has ended because of its etcd.
@@ -37,49 +36,35 @@ const ReplaceableName = backup.ReplaceableName
 // MayAnswer reports whether the process may answer a request that has just come. One with a replaceable
 // star waits for a confirmation, if the last is too old. Any other checks only its tails in that way.
 func (c *Cluster) MayAnswer(ctx context.Context) bool {
-	return c.gate == nil || c.gate.MayAnswer(ctx)
+	return c.Gate.MayAnswer(ctx)
 }
 
 // IsSuperseded reports whether the process has learned that a restore has begun a later generation.
-func (c *Cluster) IsSuperseded() bool { return c.gate != nil && errors.Is(c.gate.Err(), ErrSuperseded) }
+func (c *Cluster) IsSuperseded() bool { return errors.Is(c.Gate.Err(), ErrSuperseded) }
 
 // openGate checks etcd against the buckets. Whoever only looks needs the gate for nothing more.
 func (c *Cluster) openGate(ctx context.Context) (err error) {
-	c.gate, err = gate.Open(ctx, gate.Config{
+	c.Gate, err = gate.Open(ctx, gate.Config{
 		Env:       core.Env{Dials: c.Dials, Stores: c.Stores, Generation: c.Generation},
-		ClusterID: c.identity.ID, Meta: c.meta, Stores: c.objects, Retired: c.isRetired, Now: c.now, Log: c.Log, Incidents: &c.incidents,
+		ClusterID: c.identity.ID, Meta: c.meta, Stores: c.objects, Retired: c.isRetired, Now: c.Now, Log: c.Log, Incidents: &c.incidents,
 		Running: c.running.describe, Latency: c.s3.Latency, NoncePrefix: c.move.noncePrefix,
 	})
 	if err == nil && c.looks {
-		err = c.gate.AwaitFirstCheck(ctx)
-		c.gate.Close()
-		c.gate = nil
+		err = c.Gate.AwaitFirstCheck(ctx)
+		c.Gate.Close()
+		c.Gate = nil
+	} else if err == nil {
+		c.checked, c.forMachine = c.Gate.Database(), c.Gate.ForMachine
 	}
 	return err
 }
 
 // awaitFirstCheck is for commands, which give up after a few writes that the gate has held back.
 func (c *Cluster) awaitFirstCheck(ctx context.Context) error {
-	if c.gate == nil {
+	if c.Gate == nil {
 		return nil
 	}
-	return c.gate.AwaitFirstCheck(ctx)
-}
-
-// checkedMeta is the database for whoever writes.
-func (c *Cluster) checkedMeta() meta.Database {
-	if c.gate == nil {
-		return c.meta
-	}
-	return c.gate.Database()
-}
-
-// forMachine returns a context that ends when a machine must forget what it has read.
-func (c *Cluster) forMachine(ctx context.Context) (context.Context, context.CancelFunc) {
-	if c.gate == nil {
-		return ctx, func() {}
-	}
-	return c.gate.ForMachine(ctx)
+	return c.Gate.AwaitFirstCheck(ctx)
 }
 
 // UntilReconnection returns a context for work whose steps rely on its earlier commits. It ends when
@@ -91,14 +76,11 @@ func (s *Session) UntilReconnection(ctx context.Context) (context.Context, conte
 // OnEachConnection calls do in the background once the metastore has passed the comparison with the buckets,
 // and again after each reconnection, until Close. A call that fails is repeated. It is for package wiring.
 func (c *Cluster) OnEachConnection(do func(context.Context) error) {
-	if c.gate == nil {
-		return
-	}
 	c.background.Go(func() {
 		for cause := gate.ErrReconnected; errors.Is(cause, gate.ErrReconnected); {
-			connected, cancel := c.gate.ForMachine(c.life)
+			connected, cancel := c.Gate.ForMachine(c.life)
 			for connected.Err() == nil {
-				if checked, err := c.gate.Admit(connected); err == nil && do(checked) == nil {
+				if checked, err := c.Gate.Admit(connected); err == nil && do(checked) == nil {
 					break
 				}
 				_ = retry.Sleep(connected, AnswerEvery(&c.Dials)) // The loop sees its end.
@@ -108,23 +90,6 @@ func (c *Cluster) OnEachConnection(do func(context.Context) error) {
 			cancel()
 		}
 	})
-}
-
-// acrossReconnections calls run again, with a new lease, each time that the gate has dropped its
-// machine.
-func (h *host) acrossReconnections(ctx context.Context, run func() error) error {
-	for {
-		err := run()
-		session, gated := h.meta.(*gate.Session)
-		if !gated || !errors.Is(err, gate.ErrReconnected) {
-			return err
-		}
-		if err := session.Renew(ctx); ctx.Err() != nil {
-			return context.Cause(ctx)
-		} else if err != nil {
-			return err
-		}
-	}
 }
 
 // acrossReconnections runs the star's machine. Its successor is a new process to the cluster.

@@ -159,7 +159,7 @@ func (g *auditorGuard) writeIncident(ctx context.Context, o *guard.Objection) {
 	file := incident.File{Build: ThisBuild().String(), Env: g.host.env, Objection: *o}
 	name, text := incident.Name(o), file.Encode()
 	var keep incident.Keep
-	v, err := g.cluster.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict { return keep.Step(t, e, name, text) })
+	v, err := g.cluster.runInBuckets(ctx, func(t core.Turn, e *core.Env) core.Verdict { return keep.Step(t, e, name, text) })
 	if err != nil || v != core.Done {
 		g.log.Warn("the bucket has not taken an incident file: the job's next attempt writes another", "job", o.Job, "err", err)
 		return

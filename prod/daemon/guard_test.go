@@ -1,12 +1,24 @@
 package daemon
 
 import (
+	"context"
+	"log/slog"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"pgregory.net/rapid"
 
 	"nova/core"
 	"nova/core/guard"
+	"nova/core/incident"
+	"nova/core/keys"
+	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/steptest"
 	"nova/prod/auditlog"
+	"nova/prod/store"
 )
 
 func TestObjectionsAreGroupedByDutyAndRule(t *testing.T) {
@@ -20,4 +32,65 @@ func TestObjectionsAreGroupedByDutyAndRule(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
+}
+
+// Jobs delete slots without evidence. Each attempt counts, and an objection that lasts gets an incident file if the
+// bucket takes it.
+func TestSeedsOfObjections(t *testing.T) {
+	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
+		must := func(err error) {
+			if err != nil {
+				c.Fatal(err)
+			}
+		}
+		ctx, dials, call := c.Context(), Brisk(), steptest.Caller[core.Reply](c)
+		var refusesFiles atomic.Bool
+		bucket := &memstores.Directory{Name: "a", Objects: map[string]string{}}
+		bucket.Call = func(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
+			if refusesFiles.Load() && strings.Contains(name, incident.Prefix) {
+				return core.Reply{Outcome: core.Refused}, nil
+			}
+			return call(ctx, name, effect)
+		}
+		config := Config{
+			Meta: memstores.NewTable(&dials, call), Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
+			S3: store.Config{Backend: bucket}, Buckets: [core.Classes][]string{{"a"}, {"a"}},
+		}
+		_, err := Init(ctx, config, InitOptions{Name: "test"})
+		must(err)
+		on, err := Open(ctx, config)
+		must(err)
+		defer on.Close()
+		a, err := on.StartAuditor(AuditorConfig{ID: "a"})
+		must(err)
+		must(a.Close(ctx))
+
+		mode, attempts := steptest.Pick(c, "mode", GuardRefuses, GuardReports), 1+c.Below("attempts", 14)
+		refusesFiles.Store(c.Below("the bucket refuses", 4) == 3)
+		g := on.newGuard(mode, a, on.Log)
+		writing, stop := context.WithCancel(ctx)
+		defer stop()
+		go g.writeIncidents(writing)
+		for range attempts {
+			queue := steptest.Pick(c, "queue", keys.Reap, keys.Orphan, keys.TrimCheck, keys.GC)
+			victim := core.Obj{Store: "a", Key: keys.Slot(queue.String(), 1, 0)} // It names the job.
+			e := core.Effect{Path: guard.InQueue(queue, core.Path{}, 0), Op: core.Delete(victim)}
+			g.forMachine().Sent(on.Now(), &core.Effect{Path: e.Path, Op: core.Get(keys.Trim(99))})
+			g.Replied(e.Path, &core.Reply{Outcome: core.Absent})
+			reply, refused := g.Sent(on.Now(), &e)
+			if refused != (mode == GuardRefuses) || refused != (reply.Outcome != core.OK) {
+				c.Fatalf("the guard answers %v, %t", reply, refused)
+			}
+			g.Replied(e.Path, &reply)
+			time.Sleep(100 * time.Millisecond)
+		}
+		if counted := int(a.host.tally.Objections()); counted != attempts {
+			c.Fatalf("%d objections count as %d", attempts, counted)
+		}
+		files, err := on.IncidentFiles(ctx)
+		lasts := mode == GuardReports || attempts > 4
+		if lasts && (a.host.tally.objectedJobs.Load() == 0 || (len(files) == 0) != refusesFiles.Load()) {
+			c.Fatalf("%d jobs are reported, in %d files: %v", a.host.tally.objectedJobs.Load(), len(files), err)
+		}
+	}))
 }

@@ -16,7 +16,7 @@ import (
 // contradictions compares the change log with etcd, to find what another copy of etcd has written
 // without being stopped. The scrub reports the objects that cannot be read.
 func contradictions(ctx context.Context, c *Cluster) ([]law.Breach, error) {
-	h, err := c.newBackupHost(c.Log)
+	h, err := c.BackupHost(c.Log)
 	if err != nil {
 		return nil, err
 	}

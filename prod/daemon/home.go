@@ -12,7 +12,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/retry"
-	"nova/prod/driver"
 )
 
 // ErrOtherHome is wrapped by the error of a process whose first standard bucket is not the
@@ -22,10 +21,7 @@ var ErrOtherHome = errors.New("give the home as the first --standard-bucket, eve
 
 // CheckHome refuses a cluster that was opened with another home than its own. No star, auditor or
 // session starts on it. Backups may be taken all the same.
-func (c *Cluster) CheckHome() error {
-	if len(c.Stores.ByClass[core.Standard]) == 0 { // OpenMetastore opens no stores.
-		return nil
-	}
+func (c *Buckets) CheckHome() error {
 	return checkHome(c.identity, c.Stores.Home(core.Standard))
 }
 
@@ -52,7 +48,7 @@ func dropRetired(m format.Membership, from *Config) error {
 }
 
 // isRetired reports whether a store is retired, as far as the process knows.
-func (c *Cluster) isRetired(s core.Store) bool {
+func (c *Base) isRetired(s core.Store) bool {
 	if m := c.latest.Load(); m != nil {
 		return m.IsRetired(s)
 	}
@@ -64,7 +60,7 @@ func (c *Cluster) isRetired(s core.Store) bool {
 func (c *Cluster) watchRetirements(every time.Duration) {
 	for retry.Sleep(c.life, every) == nil {
 		ctx, cancel := context.WithTimeout(c.life, outageWithin)
-		r, err := c.checkedMeta().Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
+		r, err := c.checked.Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
 		cancel()
 		if err != nil || len(r.Rows) == 0 {
 			continue
@@ -85,28 +81,18 @@ func (c *Cluster) noteRetired(m format.Membership) {
 	c.latest.Store(&m)
 }
 
-// slotKeeper is another store than the home, as an auditor may use it: no slot is deleted from it
-// while the home does not answer. If the home is lost, those slots are the last copies of their records.
-type slotKeeper struct {
-	driver.ObjectStore
-	home core.Store
-	ask  driver.ObjectStore // the home
-}
-
-// Delete deletes, unless that would take a slot while the home does not answer.
-func (s *slotKeeper) Delete(ctx context.Context, objects []string) ([]core.Reply, error) {
-	if !slices.ContainsFunc(objects, func(key string) bool { return strings.HasPrefix(key, keys.SlotsPrefix) }) {
-		return s.ObjectStore.Delete(ctx, objects)
+// checkSlotsStay is a driver.DeleteCheck: no slot is deleted from another store while the home does not answer. If the
+// home is lost, those slots are the last copies of their records.
+func (c *Buckets) checkSlotsStay(ctx context.Context, from core.Store, objects []string) error {
+	home := c.Stores.Home(core.Standard)
+	if from == home || !slices.ContainsFunc(objects, func(key string) bool { return strings.HasPrefix(key, keys.SlotsPrefix) }) {
+		return nil
 	}
 	asking, cancel := context.WithTimeout(ctx, outageWithin)
 	defer cancel()
-	r, _ := s.ask.Do(asking, core.Stat(core.Obj{Store: s.home, Key: keys.GenerationKey}), nil) // It need not be there.
+	r, _ := c.objects[home].Do(asking, core.Stat(core.Obj{Store: home, Key: keys.GenerationKey}), nil) // It need not be there.
 	if _, definite := r.Found(); definite {
-		return s.ObjectStore.Delete(ctx, objects)
+		return nil
 	}
-	replies := make([]core.Reply, len(objects))
-	for i := range replies {
-		replies[i].Outcome = core.Refused
-	}
-	return replies, fmt.Errorf("%d deletes were not sent: slots stay while the home, bucket %s, does not answer", len(objects), s.home)
+	return fmt.Errorf("%d deletes were not sent: slots stay while the home, bucket %s, does not answer", len(objects), home)
 }

@@ -16,8 +16,8 @@ type IncidentFile struct {
 }
 
 // IncidentFiles reads the files that the cluster keeps, the oldest first.
-func (c *Cluster) IncidentFiles(ctx context.Context) (all []IncidentFile, err error) {
-	h, err := c.newBackupHost(c.Log)
+func (c *Buckets) IncidentFiles(ctx context.Context) (all []IncidentFile, err error) {
+	h, err := c.BucketHost()
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 // checkAgreement refuses dials that others of the cluster do not count on.
-func (c *Cluster) checkAgreement() error {
+func (c *Base) checkAgreement() error {
 	mine := format.AgreementOf(&c.Dials)
 	if c.identity.ID == "" || mine == c.identity.Agreement {
 		return nil

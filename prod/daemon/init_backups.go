@@ -17,7 +17,7 @@ func (i *initialization) open(ctx context.Context, old, m format.Membership) (*C
 		return nil, err
 	}
 	c.identity, c.unprobed = m, true
-	c.move.expect(old, &config)
+	c.move.expect(old, &config, c.readProgress)
 	if err = c.connect(ctx, &config); err == nil {
 		err = c.awaitFirstCheck(ctx)
 	}
@@ -40,12 +40,12 @@ func (i *initialization) commit(ctx context.Context, meta meta.Session, old, nex
 		return refused, err
 	}
 	defer c.Close()
-	h, err := c.newHost("init", nil, c.Log, nil)
+	h, err := c.HelperHost("init", c.Log, c.objects)
 	if err != nil {
 		return refused, err
 	}
 	defer h.endAsCrash() // It holds no lease.
-	if err := writeGeneration(ctx, h, c.now(), lackingGeneration(ctx, h, next.Stores[len(old.Stores):])); err != nil {
+	if err := writeGeneration(ctx, h, c.Now(), lackingGeneration(ctx, h, next.Stores[len(old.Stores):])); err != nil {
 		return refused, err
 	}
 	return h.driver.Do(ctx, core.Txn(writes...)), nil

@@ -17,7 +17,6 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
 	"nova/prod/meta"
-	"nova/prod/store"
 )
 
 // refused fails unless an error says what it should.
@@ -198,7 +197,7 @@ func testInitIsCutAndRunAgain(t *testing.T) {
 				t.Errorf("cut at effect %d: the backups are %v: %v", n, list.Backups, err)
 			}
 			for _, storeName := range c.storeNames() {
-				all, err := directStore(c.objects[storeName]).(*store.Store).Clusters(t.Context())
+				all, err := c.Bucket(storeName).Clusters(t.Context())
 				made := 0
 				for _, one := range all {
 					if one.Name == name {

@@ -127,7 +127,7 @@ func (s *Star) Unchanged(stream uint64, version int64) bool {
 // MayHaveExpired reports whether an auditor, whose clock may be ahead, may have trimmed one of the
 // records that the star keeps of a stream with an age policy.
 func (s *Star) MayHaveExpired(stream uint64, maxAge core.Ms) bool {
-	return maxAge != 0 && s.recent.Oldest(stream)+maxAge <= s.c.now()+s.c.Dials.Skew
+	return maxAge != 0 && s.recent.Oldest(stream)+maxAge <= s.c.Now()+s.c.Dials.Skew
 }
 
 // Process names this start of the star, as its registration does.

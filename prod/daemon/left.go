@@ -49,7 +49,7 @@ func (l *Left) add(m *format.BatchMarker) {
 func ObjectSize(w format.FooterWindow) int64 { return w.Off + w.Len + format.TrailerSize }
 
 // LeftOf adds up what the slots of each star wait for.
-func (c *Cluster) LeftOf(ctx context.Context) (stars map[string]*Left, err error) {
+func (c *Metadata) LeftOf(ctx context.Context) (stars map[string]*Left, err error) {
 	stars = map[string]*Left{}
 	err = c.batchMarks(ctx, func(k keys.Due, m format.BatchMarker) {
 		if stars[k.Star] == nil {

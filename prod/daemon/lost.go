@@ -13,7 +13,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/prod/driver"
 )
 
 // MissingRange is a range of records that no store has intact. The records are not given up:
@@ -77,7 +76,7 @@ type missingSlot struct {
 
 // Missing calls f for every range of records that has no intact copy: first for those in slots that
 // are gone, then for the others.
-func (c *Cluster) Missing(ctx context.Context, f func(MissingRange) error) error {
+func (c *Metadata) Missing(ctx context.Context, f func(MissingRange) error) error {
 	slots := map[slotID]*missingSlot{}
 	if err := c.missingInSlots(ctx, slots, f); err != nil {
 		return err
@@ -94,7 +93,7 @@ func (c *Cluster) Missing(ctx context.Context, f func(MissingRange) error) error
 // missingInSlots calls f for the records in slots that batch markers call missing, stream by stream,
 // and then for those slots in which no stream has records any more, or which are not absorbed. It adds
 // the slots to a map. If there are any, it reads all refs of the cluster.
-func (c *Cluster) missingInSlots(ctx context.Context, slots map[slotID]*missingSlot, f func(MissingRange) error) error {
+func (c *Metadata) missingInSlots(ctx context.Context, slots map[slotID]*missingSlot, f func(MissingRange) error) error {
 	var order []slotID
 	if err := c.batchMarks(ctx, func(k keys.Due, m format.BatchMarker) {
 		for _, s := range m.Slots {
@@ -153,7 +152,7 @@ func (c *Cluster) missingInSlots(ctx context.Context, slots map[slotID]*missingS
 }
 
 // isUnabsorbed reports whether a slot is at or above its chain's checkpoint.
-func (c *Cluster) isUnabsorbed(ctx context.Context, id slotID) (yes bool, err error) {
+func (c *Metadata) isUnabsorbed(ctx context.Context, id slotID) (yes bool, err error) {
 	key := keys.ChainHead(id.star, id.epoch)
 	_, err = c.Rows(ctx, 0, key, key+"\x00", func(r core.Row) error {
 		head, damaged := format.DecodeChainHead(r.Val) // nova verify reports such a row
@@ -187,7 +186,7 @@ func missingOf(row *format.Ref, slots map[slotID]*missingSlot) (runs []MissingRa
 }
 
 // batchMarks calls f for every batch marker that decodes.
-func (c *Cluster) batchMarks(ctx context.Context, f func(keys.Due, format.BatchMarker)) error {
+func (c *Metadata) batchMarks(ctx context.Context, f func(keys.Due, format.BatchMarker)) error {
 	for shard := range c.Dials.Shards {
 		from, end := keys.MarkersRange(keys.Denorm, shard)
 		if _, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
@@ -204,7 +203,7 @@ func (c *Cluster) batchMarks(ctx context.Context, f func(keys.Due, format.BatchM
 }
 
 // address is bucket/name of a stream, "" where it is deleted.
-func (c *Cluster) address(ctx context.Context, id uint64) (address string, err error) {
+func (c *Metadata) address(ctx context.Context, id uint64) (address string, err error) {
 	key := keys.Stream(id)
 	_, err = c.Rows(ctx, 0, key, key+"\x00", func(r core.Row) error {
 		s, err := format.DecodeStream(r.Val)
@@ -276,7 +275,7 @@ func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []Acc
 
 // awaitsAuditor reports whether one of the accepted slots has yet to be looked for. While a later slot
 // of a chain is missing and not absorbed, nothing more happens to those before it.
-func (c *Cluster) awaitsAuditor(ctx context.Context, accepted map[slotID]bool) (bool, error) {
+func (c *Metadata) awaitsAuditor(ctx context.Context, accepted map[slotID]bool) (bool, error) {
 	var waiting, missing []slotID
 	if err := c.batchMarks(ctx, func(k keys.Due, m format.BatchMarker) {
 		for _, x := range m.Slots {
@@ -303,13 +302,13 @@ func (c *Cluster) awaitsAuditor(ctx context.Context, accepted map[slotID]bool) (
 // acceptLoss writes down that a loss is accepted, and adds the slots that it covers.
 func (s *Session) acceptLoss(ctx context.Context, loss *admin.Loss, accepted map[slotID]bool) error {
 	// The markers get new dates. As for an auditor, the clock must agree with the stores'.
-	h, err := s.c.newHost("operator", nil, s.c.Log, func(o *driver.Options) { o.Stores, o.Meta = s.c.guardedByClock(o.Meta) })
+	h, err := s.c.OperatorHost("operator", nil, s.c.Log)
 	if err != nil {
 		return fmt.Errorf("accept a loss: %w", err)
 	}
 	var m admin.AcceptLoss
 	v := core.Working
-	err = s.c.runUnrecorded(ctx, h, func(t core.Turn) bool {
+	err = h.Run(ctx, func(t core.Turn) bool {
 		v = m.Step(t, &h.env, loss)
 		return v != core.Working
 	})

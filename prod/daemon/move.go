@@ -21,8 +21,9 @@ type move struct {
 	// probes says that a copy is probed even by Init, since the cluster cannot return to its source.
 	probes      bool
 	timeout     timeout
-	noncePrefix string                      // names the sites of the open stores
-	copy        atomic.Pointer[store.Store] // once it has passed the check
+	progress    func(context.Context) (copies.Progress, error) // reads the metastore
+	noncePrefix string                                         // names the sites of the open stores
+	copy        atomic.Pointer[store.Store]                    // once it has passed the check
 }
 
 // soleStore returns the store of a cluster that has only one, or "". No other cluster has copies.
@@ -34,7 +35,8 @@ func soleStore(m format.Membership) core.Store {
 }
 
 // expect has the bucket of a cluster checked, if it has only one.
-func (m *move) expect(cluster format.Membership, from *Config) {
+func (m *move) expect(cluster format.Membership, from *Config, progress func(context.Context) (copies.Progress, error)) {
+	m.progress = progress
 	m.store, m.probes, m.timeout = soleStore(cluster), !from.Unprobed, from.timeout
 }
 
@@ -79,19 +81,19 @@ func CheckBucket(ctx context.Context, c Config, m format.Membership, receipt str
 }
 
 // checkMove refuses a store that lacks what the cluster has written to its copy, or to its source.
-func (c *Cluster) checkMove(ctx context.Context, s *store.Store) (needsProbe bool, _ error) {
+func (c *Buckets) checkMove(ctx context.Context, s *store.Store) (needsProbe bool, _ error) {
 	if s.Name() != c.move.store {
 		return false, nil
 	}
 	defer c.move.timeout.suspend()() // A copy is listed whole. Each request has its own deadline.
-	isCopy, err := mirror.CheckStart(ctx, s, c.readProgress, c.Log)
+	isCopy, err := mirror.CheckStart(ctx, s, c.move.progress, c.Log)
 	if isCopy {
 		c.move.copy.Store(s)
 	}
 	return isCopy && c.move.probes, err
 }
 
-func (c *Cluster) readProgress(ctx context.Context) (copies.Progress, error) {
+func (c *Metadata) readProgress(ctx context.Context) (copies.Progress, error) {
 	return ReadProgress(ctx, c.meta, c.identity.Cluster)
 }
 
@@ -142,7 +144,7 @@ func (c *Cluster) finishMove(ctx context.Context) {
 		return
 	}
 	err := errors.New("no term could be taken")
-	if c.gate.TakeTerm(ctx) {
+	if c.Gate.TakeTerm(ctx) {
 		err = mirror.MarkTaken(ctx, s, copies.Moved)
 	}
 	if err != nil {

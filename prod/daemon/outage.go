@@ -62,7 +62,7 @@ func (c *Cluster) askWhetherBack(what string) {
 }
 
 // storeOfWrites is the store whose writes are away under a name.
-func (c *Cluster) storeOfWrites(what string) (core.Store, bool) {
+func (c *Buckets) storeOfWrites(what string) (core.Store, bool) {
 	for store := range c.objects {
 		if driver.WritesTo(string(store)) == what {
 			return store, true
@@ -72,9 +72,9 @@ func (c *Cluster) storeOfWrites(what string) (core.Store, bool) {
 }
 
 // tryToWrite writes a small object, and deletes it.
-func (c *Cluster) tryToWrite(ctx context.Context, name core.Store) (core.Op, core.Reply, error) {
+func (c *Buckets) tryToWrite(ctx context.Context, name core.Store) (core.Op, core.Reply, error) {
 	key := store.ProbePrefix + strings.ToLower(rand.Text())
-	op := core.Create(core.Obj{Store: name, Key: key}, core.LiteralBody("x"), c.now()+c.Dials.Admission)
+	op := core.Create(core.Obj{Store: name, Key: key}, core.LiteralBody("x"), c.Now()+c.Dials.Admission)
 	r, err := c.objects[name].Do(ctx, op, &driver.Body{N: 1, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("x")) }})
 	if r.Outcome == core.OK {
 		_, _ = c.objects[name].Delete(ctx, []string{key}) // If it stays, the next process to start deletes it.
@@ -83,7 +83,7 @@ func (c *Cluster) tryToWrite(ctx context.Context, name core.Store) (core.Op, cor
 }
 
 // whoIsAway is for errors of requests that nobody has answered.
-func (c *Cluster) whoIsAway() string {
+func (c *Buckets) whoIsAway() string {
 	away := c.incidents.Away()
 	if len(away) == 0 {
 		return "do the metastore and the stores answer? " + c.Spell.Command("nova status") + " says more"

@@ -9,7 +9,6 @@ import (
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/driver"
 )
 
 // ParkedMarker is a marker that failed for good and waits for an operator.
@@ -23,7 +22,7 @@ type ParkedMarker struct {
 
 // Parked calls f for every parked marker of a duty ("": of every duty), in order
 // of their keys. A row that does not decode has that as its reason.
-func (c *Cluster) Parked(ctx context.Context, duty string, f func(ParkedMarker) error) error {
+func (c *Metadata) Parked(ctx context.Context, duty string, f func(ParkedMarker) error) error {
 	from, end := keys.ParkRange()
 	_, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
 		m := ParkedMarker{Key: r.Key}
@@ -56,12 +55,12 @@ func (c *Cluster) Parked(ctx context.Context, duty string, f func(ParkedMarker) 
 func (s *Session) Unpark(ctx context.Context, o admin.Unparking) (admin.Unpark, error) {
 	var m admin.Unpark
 	// The markers get new dates. As for an auditor, the clock must agree with the stores'.
-	h, err := s.c.newHost("operator", nil, s.c.Log, func(o *driver.Options) { o.Stores, o.Meta = s.c.guardedByClock(o.Meta) })
+	h, err := s.c.OperatorHost("operator", nil, s.c.Log)
 	if err != nil {
 		return m, fmt.Errorf("put parked markers back: %w", err)
 	}
 	v := core.Working
-	err = s.c.runUnrecorded(ctx, h, func(t core.Turn) bool {
+	err = h.Run(ctx, func(t core.Turn) bool {
 		v = m.Step(t, &h.env, &o)
 		return v != core.Working
 	})

@@ -42,7 +42,7 @@ func OpenPast(ctx context.Context, c Config, o RestoreOptions, h Hold) (*Past, e
 	if err != nil {
 		return nil, err
 	}
-	p.hold = startHold(p.cluster, h)
+	p.hold = startHold(p.cluster.Buckets, h)
 	err = p.restore(ctx, &o)
 	for try := 1; try < pastTries && errors.Is(err, errBackupLeft); try++ {
 		p.rows.Close()
@@ -91,11 +91,11 @@ const pastTries = 3
 
 func (p *Past) restore(ctx context.Context, o *RestoreOptions) error {
 	c := p.cluster
-	if o.Until <= 0 || o.Until > c.now()+c.Dials.Skew {
+	if o.Until <= 0 || o.Until > c.Now()+c.Dials.Skew {
 		return fmt.Errorf("%s is not a time of the cluster's past: give an earlier one, or an age such as 5m", instant(o.Until))
 	}
 	p.hold.takeFor(ctx, o.Until)
-	h, err := c.newHost("recover", nil, c.Log, p.rows.Apply)
+	h, err := c.TrialHost("recover", &p.rows, &p.rows, p.rows.Begin(c.Now))
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (p *Past) restore(ctx context.Context, o *RestoreOptions) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var m restore.Restore
-	err = c.runUnrecorded(ctx, h, func(t core.Turn) bool {
+	err = h.Run(ctx, func(t core.Turn) bool {
 		v := m.Step(t, &h.env, &o.Order)
 		if m.Report.Retries > pastRetries {
 			stop(errors.New(c.whoIsAway()))
@@ -142,7 +142,7 @@ func (p *Past) restore(ctx context.Context, o *RestoreOptions) error {
 }
 
 // Buckets returns the cluster by which the past reaches its buckets.
-func (p *Past) Buckets() *Cluster { return p.cluster }
+func (p *Past) Buckets() *Buckets { return p.cluster.Buckets }
 
 // Describe replaces the hold with one of another name and description, unless it has that name.
 func (p *Past) Describe(ctx context.Context, name string, about Recovery) {
@@ -181,11 +181,5 @@ func (p *Past) Close() {
 	p.cluster.Close()
 	p.rows.Close()
 }
-
-// UndoWindow returns for how long a change can be undone.
-func (c *Cluster) UndoWindow() core.Ms { return c.Dials.ReadGrace }
-
-// Now reads the clock by which the process dates records and changes.
-func (c *Cluster) Now() core.Ms { return c.now() }
 
 func instant(t core.Ms) string { return human.Instant(time.UnixMilli(int64(t))) }

@@ -48,7 +48,7 @@ func (p *Past) judgeDates(ctx context.Context, late []restore.LateSlot, until co
 }
 
 // firstWritten returns the earliest time that a store of a class has for an object, or 0 if none has one.
-func (c *Cluster) firstWritten(ctx context.Context, class core.Class, key string) (first core.Ms, _ error) {
+func (c *Buckets) firstWritten(ctx context.Context, class core.Class, key string) (first core.Ms, _ error) {
 	var unanswered error
 	for _, name := range c.Stores.ByClass[class] {
 		s, err := c.s3.Store(name, store.Bucket{Name: string(name), Express: class == core.Express})

@@ -29,7 +29,7 @@ func (p *Past) lostEnds(ctx context.Context, h *host, from keys.Backup, o *resto
 	if list.Answered < len(c.Stores.ByClass[core.Standard]) {
 		return nil, errors.New(c.whoIsAway())
 	}
-	later := laterBackups{c: c, heads: map[keys.Backup]map[string]format.ChainHead{}}
+	later := laterBackups{c: c.Buckets, heads: map[keys.Backup]map[string]format.ChainHead{}}
 	later.all = slices.DeleteFunc(list.Backups, func(b keys.Backup) bool { return b.Manifest() <= from.Manifest() })
 	var consts format.ChainConst
 	first, end := keys.ChainsRange()
@@ -79,7 +79,7 @@ func (p *Past) SlotsBefore(ctx context.Context, in *Info, lost []restore.SlotLos
 }
 
 // isAbsent reports whether each of some stores says that it lacks an object.
-func (c *Cluster) isAbsent(ctx context.Context, h *host, stores []core.Store, key string) (absent bool, err error) {
+func (c *Buckets) isAbsent(ctx context.Context, h *host, stores []core.Store, key string) (absent bool, err error) {
 	for _, store := range stores {
 		outcome := h.driver.Do(ctx, core.Stat(core.Obj{Store: store, Key: key})).Outcome
 		if outcome == core.OK {
@@ -94,7 +94,7 @@ func (c *Cluster) isAbsent(ctx context.Context, h *host, stores []core.Store, ke
 
 // laterBackups reads the heads of chains from the backups after that of a restore.
 type laterBackups struct {
-	c     *Cluster
+	c     *Buckets
 	all   []keys.Backup                               // newest first
 	heads map[keys.Backup]map[string]format.ChainHead // by the key of the row; nil for a damaged backup
 }
@@ -121,13 +121,13 @@ func (l *laterBackups) committed(ctx context.Context, key string, birth core.Ms)
 }
 
 // readHeads returns the heads of a backup's chains, or nil if it is damaged. Only the basins come before them.
-func (c *Cluster) readHeads(ctx context.Context, b keys.Backup) (map[string]format.ChainHead, error) {
+func (c *Buckets) readHeads(ctx context.Context, b keys.Backup) (map[string]format.ChainHead, error) {
 	heads := map[string]format.ChainHead{}
 	_, end := keys.ChainsRange()
 	for part := uint32(0); ; part++ { // The cluster's row comes after them.
 		var read backup.Read
 		var rows []core.Row
-		v, err := c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) (v core.Verdict) {
+		v, err := c.runInBuckets(ctx, func(t core.Turn, e *core.Env) (v core.Verdict) {
 			rows, v = read.Rows(t, e.Stores.ByClass[core.Standard], b.Part(part))
 			return v
 		})

@@ -36,7 +36,7 @@ const shortenedHold = backup.LongestHold * 3 / 4
 // pastHold renews the hold of a Past; see backup.TakeHold.
 type pastHold struct {
 	Hold
-	c    *Cluster
+	c    *Buckets
 	stop func() // ends the renewals
 
 	held atomic.Bool
@@ -48,7 +48,7 @@ type pastHold struct {
 	until, shortened core.Ms
 }
 
-func startHold(c *Cluster, options Hold) *pastHold {
+func startHold(c *Buckets, options Hold) *pastHold {
 	ctx, cancel := context.WithCancel(context.Background())
 	var renewing sync.WaitGroup
 	h := &pastHold{Hold: options, c: c, turn: make(chan struct{}, 1), stop: func() { cancel(); renewing.Wait() }}
@@ -94,7 +94,7 @@ func (h *pastHold) take(ctx context.Context, b keys.Backup) (v core.Verdict, err
 			return core.Again, err
 		}
 		if h.For > 0 {
-			h.until = max(h.c.now()+core.Ms((h.For+h.For/renewals).Milliseconds()), h.until+1)
+			h.until = max(h.c.Now()+core.Ms((h.For+h.For/renewals).Milliseconds()), h.until+1)
 			hold.Until = h.until
 		}
 		var m *backup.TakeHold
@@ -134,7 +134,7 @@ func (h *pastHold) deleteFormer(ctx context.Context) {
 func (h *pastHold) write(ctx context.Context, hold keys.Hold) (*backup.TakeHold, core.Verdict, error) {
 	about, _ := json.Marshal(h.About) // This type cannot fail.
 	m := &backup.TakeHold{About: string(about)}
-	v, err := h.c.runBackupMachine(ctx, func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, hold) })
+	v, err := h.c.runInBuckets(ctx, func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, hold) })
 	return m, v, err
 }
 

@@ -56,28 +56,28 @@ func ReadHolds(list *backup.List, stores []core.Store, run func(driver.StepFunc)
 }
 
 // Holds lists the holds of recoveries.
-func (c *Cluster) Holds(ctx context.Context) ([]Held, error) {
+func (c *Buckets) Holds(ctx context.Context) ([]Held, error) {
 	list, err := c.listBackups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	h, err := c.newBackupHost(c.Log)
+	h, err := c.BucketHost()
 	if err != nil {
 		return nil, err
 	}
 	defer h.endAsCrash() // It holds no lease.
-	all := ReadHolds(&list, c.Stores.ByClass[core.Standard], func(step driver.StepFunc) { err = cmp.Or(err, c.runUnrecorded(ctx, h, step)) })
+	all := ReadHolds(&list, c.Stores.ByClass[core.Standard], func(step driver.StepFunc) { err = cmp.Or(err, h.Run(ctx, step)) })
 	return all, err
 }
 
 // EndHold deletes the holds of a recovery. One that still runs writes another with its next renewal.
-func (c *Cluster) EndHold(ctx context.Context, h Held) error {
+func (c *Buckets) EndHold(ctx context.Context, h Held) error {
 	return c.deleteHolds(ctx, h.owner, math.MaxInt64)
 }
 
 // deleteHolds deletes the holds of an owner that end before a time.
-func (c *Cluster) deleteHolds(ctx context.Context, owner uint32, until core.Ms) error {
-	host, err := c.newBackupHost(c.Log)
+func (c *Buckets) deleteHolds(ctx context.Context, owner uint32, until core.Ms) error {
+	host, err := c.BucketHost()
 	if err != nil {
 		return err
 	}
@@ -100,10 +100,10 @@ func (c *Cluster) deleteHolds(ctx context.Context, owner uint32, until core.Ms) 
 }
 
 // OpenBuckets opens all buckets of a cluster without its metastore. Like OpenPast it needs only one standard bucket.
-func OpenBuckets(ctx context.Context, c Config, which string) (*Cluster, error) {
+func OpenBuckets(ctx context.Context, c Config, which string) (*Buckets, error) {
 	p, err := openPast(ctx, c, &RestoreOptions{Cluster: which})
 	if err != nil {
 		return nil, err
 	}
-	return p.cluster, nil
+	return p.cluster.Buckets, nil
 }

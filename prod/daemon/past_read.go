@@ -38,7 +38,7 @@ func isUnreadable(err error) bool {
 
 // partAt returns the object of a record, and where its chunk ends. Without an intact footer that is the object's end.
 func (p *Past) partAt(ctx context.Context, id, record uint64) (object string, end uint64, _ error) {
-	page, err := p.cluster.placesAt(ctx, id, record, 1)
+	page, err := p.cluster.placesAt(ctx, p.cluster.Stores, id, record, 1)
 	if err != nil || len(page.places) == 0 {
 		return "", 0, err
 	}

@@ -28,27 +28,23 @@ const MostPause = 7 * 24 * time.Hour
 // PauseDuties keeps all auditors from new work on some queues for a time. What they have begun
 // they finish. etcd ends the pause, whatever the clocks say. Where etcd elects another leader
 // meanwhile, the time begins anew.
-func (c *Cluster) PauseDuties(ctx context.Context, lasts time.Duration, reason string, queues ...keys.Queue) (until core.Ms, err error) {
+func (c *Metadata) PauseDuties(ctx context.Context, lasts time.Duration, reason string, queues ...keys.Queue) (until core.Ms, err error) {
 	now := WallClock()
 	p := format.Pause{Since: now, Until: now + core.Ms(lasts.Milliseconds()), Reason: reason, By: operator()}
 	return p.Until, c.putPause(ctx, p.Until-now, admin.Pause(p, queues...))
 }
 
-func (c *Cluster) putPause(ctx context.Context, lasts core.Ms, txn []core.Write) error {
+func (c *Metadata) putPause(ctx context.Context, lasts core.Ms, txn []core.Write) error {
 	s, err := c.meta.Session(lasts, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return fmt.Errorf("pause: %w", err)
 	}
-	defer func() {
-		gone, cancel := context.WithCancel(context.Background())
-		cancel()
-		_ = s.Close(gone) // the lease is to run out by itself
-	}()
+	defer meta.Abandon(s) // The lease is to run out by itself.
 	return c.write(ctx, "pause", s.Txn, txn)
 }
 
 // ResumeDuties ends the pauses of some queues.
-func (c *Cluster) ResumeDuties(ctx context.Context, queues ...keys.Queue) error {
+func (c *Metadata) ResumeDuties(ctx context.Context, queues ...keys.Queue) error {
 	s, err := c.metastore()
 	if err != nil {
 		return fmt.Errorf("resume: %w", err)
@@ -58,7 +54,7 @@ func (c *Cluster) ResumeDuties(ctx context.Context, queues ...keys.Queue) error 
 }
 
 // write sends a transaction that may be sent again, until its answer is definite.
-func (c *Cluster) write(ctx context.Context, what string, send func(context.Context, []core.Write) (core.Reply, error), ws []core.Write) error {
+func (c *Metadata) write(ctx context.Context, what string, send func(context.Context, []core.Write) (core.Reply, error), ws []core.Write) error {
 	for range meta.ScanTries {
 		within, cancel := context.WithTimeout(ctx, meta.ScanTimeout)
 		r, err := send(within, ws)
@@ -78,7 +74,7 @@ func (c *Cluster) write(ctx context.Context, what string, send func(context.Cont
 }
 
 // Pauses lists the queues that are paused.
-func (c *Cluster) Pauses(ctx context.Context) (all []Pause, err error) {
+func (c *Metadata) Pauses(ctx context.Context) (all []Pause, err error) {
 	all = []Pause{}
 	from, end := keys.PausesRange()
 	_, err = c.Rows(ctx, 0, from, end, func(r core.Row) error {

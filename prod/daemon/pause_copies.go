@@ -65,7 +65,7 @@ func (p *pauseCopies) isStale() bool { return p.copied == nil || !maps.Equal(p.s
 
 // keep runs until ctx ends. What fails is tried again after the next scan.
 func (p *pauseCopies) keep(ctx context.Context, c *Cluster, log *slog.Logger) {
-	h, err := c.newHost("pauses", nil, log, nil)
+	h, err := c.HelperHost("pauses", log, c.objects)
 	if err != nil {
 		log.Error("pauses will not survive a restore", "err", err)
 		return
@@ -99,7 +99,7 @@ func (c *Cluster) CopyPauses(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	h, err := c.newHost("pauses", nil, c.Log, nil)
+	h, err := c.HelperHost("pauses", c.Log, c.objects)
 	if err != nil {
 		return err
 	}
@@ -114,10 +114,10 @@ func (c *Cluster) CopyPauses(ctx context.Context) error {
 const mostPauseCopies = 1000
 
 // copyPauses reports whether the bucket now has these copies, and no others.
-func (c *Cluster) copyPauses(ctx context.Context, d *driver.Driver, wanted map[string]string) bool {
+func (c *Buckets) copyPauses(ctx context.Context, d *driver.Driver, wanted map[string]string) bool {
 	home := c.Stores.Home(core.Standard)
 	for key, val := range wanted {
-		create := core.Create(core.Obj{Store: home, Key: key}, core.LiteralBody(format.Seal(key, val)), c.Dials.NotAfter(c.now()))
+		create := core.Create(core.Obj{Store: home, Key: key}, core.LiteralBody(format.Seal(key, val)), c.Dials.NotAfter(c.Now()))
 		if outcome := d.Do(ctx, create).Outcome; outcome != core.OK && outcome != core.Exists {
 			return false
 		}

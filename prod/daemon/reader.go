@@ -166,7 +166,7 @@ func (s *Session) readEvicted(ctx context.Context, extents []serve.Extent, from,
 	for n < len(extents) && extents[n].First-from < page.records() {
 		n++
 	}
-	next, err := s.reader.Follow(ctx, serve.ReadPlan{Extents: extents[:n], Until: s.c.now() + s.c.Dials.PlanTTL}, from, end, page.bytes(), func(r *Record) error {
+	next, err := s.reader.Follow(ctx, serve.ReadPlan{Extents: extents[:n], Until: s.c.Now() + s.c.Dials.PlanTTL}, from, end, page.bytes(), func(r *Record) error {
 		stopped = f(r)
 		return stopped
 	})

@@ -67,14 +67,11 @@ func (s *Session) unlessExpired(ctx context.Context, id uint64, maxAge core.Ms, 
 // clockLead returns how far this process's clock is certainly ahead of the store's, and what a directory cannot
 // prove of a policy's time. It fails if the first is unknown or more than allowed: a reader must not pass over live records.
 func (s *Session) clockLead(ctx context.Context, maxAge core.Ms) (core.Ms, error) {
-	storeAhead, known := s.clock.measure(ctx)
-	switch {
-	case !known:
-		return 0, fmt.Errorf("records look expired, but no answer of a store has shown its clock yet: %w", ErrUndecided)
-	case -storeAhead > s.clock.allowed:
-		return 0, fmt.Errorf("records look expired, but this process's clock is ahead of the store's: set the clocks: %w", ErrUndecided)
+	lead, err := s.clock.Lead(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("records look expired, but %w: %w", err, ErrUndecided)
 	}
-	return max(0, -storeAhead-dateTolerance) + s.c.s3.Disk().Unproven.Within(s.now(), maxAge), nil
+	return lead + s.c.s3.Disk().Unproven.Within(s.now(), maxAge), nil
 }
 
 // confirmExpired makes a plan that has met expired records again, if the store's clock is behind.

@@ -24,13 +24,11 @@ func (s *Shutdown) Ready(ctx context.Context, c *Cluster) error {
 	if err := c.lockedOut(); err != nil {
 		return err
 	}
-	if c.gate != nil {
-		if err := c.gate.Err(); err != nil {
-			return err
-		}
-		if !c.gate.ExpectsToAnswer(ctx) {
-			return errors.New("the bucket is not listed in time, so the server cannot confirm that no other has taken over")
-		}
+	if err := c.Gate.Err(); err != nil {
+		return err
+	}
+	if !c.Gate.ExpectsToAnswer(ctx) {
+		return errors.New("the bucket is not listed in time, so the server cannot confirm that no other has taken over")
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("the metastore has not answered for %v", readyWithin))
 	defer cancel()
@@ -42,7 +40,7 @@ func (s *Shutdown) Ready(ctx context.Context, c *Cluster) error {
 	if len(s.Stars) > 0 && c.pressure.Full() { // Nor can its auditor register.
 		return nil
 	}
-	if len(s.Stars) > 0 && c.s3.Backend() != nil && newClockGuard(c).checkClock(ctx, "transactions", 1) != nil { // A directory has no other server.
+	if len(s.Stars) > 0 && c.s3.Backend() != nil && newClockGuard(c.Buckets).checkClock(ctx, "transactions", 1) != nil { // A directory has no other server.
 		return nil
 	}
 	for _, a := range s.Auditors {

@@ -10,7 +10,6 @@ import (
 	"nova/core/law"
 	"nova/core/reclaim"
 	"nova/prod/admin/verify"
-	"nova/prod/driver"
 )
 
 // ReclaimOptions says how Reclaim works.
@@ -53,9 +52,7 @@ func (c *Cluster) Reclaim(ctx context.Context, o ReclaimOptions) (Reclaimed, err
 		return r, err
 	}
 	budgets := verify.NewBudgets(o.BytesPerSecond, c.storeNames())
-	h, err := c.newHost("reclaim", nil, c.Log, func(x *driver.Options) {
-		x.OnNote, x.Bytes, x.Requests = nil, budgets.Bytes, budgets.Requests
-	})
+	h, err := c.InspectorHost("reclaim", c.objects, budgets.Bytes, budgets.Requests)
 	if err != nil {
 		return r, err
 	}
@@ -95,7 +92,7 @@ func (c *Cluster) reclaimObject(ctx context.Context, h *host, object core.Obj, d
 	v := core.Again
 	for try := 0; try < reclaimTries && v != core.Done; try++ {
 		m = reclaim.Object{}
-		if err := c.runUnrecorded(ctx, h, func(t core.Turn) bool { v = m.Step(t, &h.env, object, dryRun); return v != core.Working }); err != nil {
+		if err := h.Run(ctx, func(t core.Turn) bool { v = m.Step(t, &h.env, object, dryRun); return v != core.Working }); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"nova/core/keys"
 	"nova/internal/retry"
 	"nova/prod/admin/salvage"
-	"nova/prod/driver"
 	"nova/prod/store"
 )
 
@@ -39,21 +38,23 @@ func (c *Cluster) openAllBuckets(ctx context.Context) (*allBuckets, error) {
 	}
 	b, stores := &allBuckets{c: c}, maps.Clone(c.objects)
 	for _, name := range c.inUse(c.identity.Stores) {
-		if _, opened := stores[name]; !opened {
-			s, err := c.s3.Store(name, store.Bucket{Name: string(name), Express: store.NamesDirectory(string(name))})
+		s := c.Bucket(name).Store
+		if s == nil {
+			var err error
+			s, err = c.s3.Store(name, store.Bucket{Name: string(name), Express: store.NamesDirectory(string(name))})
 			if err != nil {
 				return nil, err
 			}
 			stores[name] = s
 		}
-		if answers(ctx, name, stores[name]) {
+		if answers(ctx, name, s) {
 			b.answering = append(b.answering, name)
 		} else {
 			b.silent = append(b.silent, name)
 		}
 	}
 	var err error
-	b.host, err = c.newHost("bucket", nil, c.Log, func(o *driver.Options) { o.Stores = stores })
+	b.host, err = c.HelperHost("bucket", c.Log, stores)
 	return b, errors.Join(err, ctx.Err())
 }
 
@@ -61,10 +62,10 @@ func (c *Cluster) openAllBuckets(ctx context.Context) (*allBuckets, error) {
 const answerTries = 3
 
 // answers reports whether a store gives a definite answer, which it does only as the cluster's.
-func answers(ctx context.Context, name core.Store, s driver.ObjectStore) bool {
+func answers(ctx context.Context, name core.Store, s *store.Store) bool {
 	var definite bool
 	_ = retry.Policy{Tries: answerTries, Within: outageWithin}.Do(ctx, func(ctx context.Context) (bool, error) {
-		r, err := directStore(s).Do(ctx, core.Stat(core.Obj{Store: name, Key: keys.GenerationKey}), nil) // It need not be there.
+		r, err := s.Do(ctx, core.Stat(core.Obj{Store: name, Key: keys.GenerationKey}), nil) // It need not be there.
 		_, definite = r.Found()
 		return definite, err
 	})
@@ -75,7 +76,7 @@ func answers(ctx context.Context, name core.Store, s driver.ObjectStore) bool {
 // its objects would pass for their own copies.
 func (b *allBuckets) probeHome(ctx context.Context) error {
 	probe := core.Obj{Store: b.c.Stores.Home(core.Standard), Key: store.ProbePrefix + strings.ToLower(rand.Text())}
-	if r := b.driver.Ensure(ctx, core.Create(probe, core.LiteralBody("x"), b.c.Dials.NotAfter(b.c.now()))); r.Outcome != core.OK && r.Outcome != core.Exists {
+	if r := b.driver.Ensure(ctx, core.Create(probe, core.LiteralBody("x"), b.c.Dials.NotAfter(b.c.Now()))); r.Outcome != core.OK && r.Outcome != core.Exists {
 		return b.driver.Explain(fmt.Errorf("%s takes no writes (%s), and is needed as the home of settled objects", b.c.named(probe.Store), r.Outcome))
 	}
 	defer b.driver.Do(ctx, core.Delete(probe)) // If it stays, the next process to start deletes it.
@@ -97,16 +98,16 @@ func without(stores []core.Store, s core.Store) []core.Store {
 
 func (b *allBuckets) moveHome(ctx context.Context, o admin.RepairOrder) (admin.RepairReport, error) {
 	var m admin.Repair
-	err := b.c.runUnrecorded(ctx, b.host, func(t core.Turn) bool { return m.Step(t, &b.env, &o) })
+	err := b.host.Run(ctx, func(t core.Turn) bool { return m.Step(t, &b.env, &o) })
 	return m.Report, err
 }
 
 func (b *allBuckets) salvage(stores []core.Store) *salvage.Cluster {
-	return &salvage.Cluster{Meta: b.c.checkedMeta(), Driver: b.driver, Env: &b.env, Stores: stores, Now: b.c.now, Spell: b.c.Spell}
+	return &salvage.Cluster{Meta: b.c.checked, Driver: b.driver, Env: &b.env, Stores: stores, Now: b.c.Now, Spell: b.c.Spell}
 }
 
 // checkPaused refuses while auditors are at work. A rebuild is safe beside them, but they delete its sources.
-func (c *Cluster) checkPaused(ctx context.Context) error {
+func (c *Metadata) checkPaused(ctx context.Context) error {
 	pauses, err := c.Pauses(ctx)
 	if err != nil || slices.ContainsFunc(pauses, func(p Pause) bool { return p.Duty == keys.Orphan.String() }) {
 		return err
@@ -120,7 +121,7 @@ func (c *Cluster) checkPaused(ctx context.Context) error {
 }
 
 // checkStopped refuses while a star or an auditor is registered.
-func (c *Cluster) checkStopped(ctx context.Context) error {
+func (c *Metadata) checkStopped(ctx context.Context) error {
 	nodes, err := c.Nodes(ctx)
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive }); i >= 0 {
 		return fmt.Errorf("%s %s is running: stop every star and auditor first", nodes[i].Kind, nodes[i].Name)
@@ -185,7 +186,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	}
 	r.Generations = lackingGeneration(ctx, b.host, b.answering)
 	if !o.DryRun {
-		if err := writeGeneration(ctx, b.host, b.c.now(), r.Generations); err != nil {
+		if err := writeGeneration(ctx, b.host, b.c.Now(), r.Generations); err != nil {
 			return r, err
 		}
 	}

@@ -58,7 +58,7 @@ func (r *replication) count(chain *starChain) (have, configured int) {
 	return len(r.c.inUse(chain.stores)), min(len(r.c.inUse(r.c.Stores.ByClass[r.class])), format.MaxStores)
 }
 
-func (c *Cluster) inUse(stores []core.Store) []core.Store {
+func (c *Base) inUse(stores []core.Store) []core.Store {
 	return slices.DeleteFunc(slices.Clone(stores), c.isRetired)
 }
 

@@ -7,15 +7,11 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/retry"
+	"nova/prod/store"
 )
 
-// reservingBackend is an store.Backend that keeps room for the rewrite of its slots; see dir.Store.
-type reservingBackend interface {
-	ReleaseRewritten(cluster string, firstAwaiting func(star string, epoch uint64) uint64)
-}
-
 // followRewrites tells a disk which slots need no room any more, until the cluster is closed.
-func (c *Cluster) followRewrites(disk reservingBackend) {
+func (c *Cluster) followRewrites(disk store.Backend) {
 	for {
 		disk.ReleaseRewritten(c.identity.ID, c.firstAwaiting)
 		if retry.Sleep(c.life, time.Duration(c.Dials.PollEvery)*time.Millisecond) != nil {
@@ -27,7 +23,7 @@ func (c *Cluster) followRewrites(disk reservingBackend) {
 // firstAwaiting returns the first slot of a chain that may await a rewrite, or 0 if that is not known. The
 // cursor rewritten says so only an undo window later. The head is read first, because a batch has its marker
 // before the checkpoint passes it.
-func (c *Cluster) firstAwaiting(star string, epoch uint64) uint64 {
+func (c *Metadata) firstAwaiting(star string, epoch uint64) uint64 {
 	ctx, cancel := context.WithTimeout(c.life, time.Minute)
 	defer cancel()
 	key := keys.ChainHead(star, epoch)

@@ -71,7 +71,7 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	cl, losses, err := r.open(ctx, c, &o)
 	if err == nil {
 		defer cl.Close()
-		err = r.traceOrigin(ctx, cl, &o)
+		err = r.traceOrigin(ctx, cl.Buckets, &o)
 	}
 	if err == nil && !replaces && (o.RefuseAlive || o.CheckOnly) {
 		err = r.lookFirst(ctx, cl, &o)
@@ -82,7 +82,7 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 		defer release()
 	}
 	if err == nil && o.Serves {
-		err = r.probeForServer(ctx, given, cl, &o)
+		err = r.probeForServer(ctx, given, cl.Buckets, &o)
 	}
 	if err != nil {
 		return r, fmt.Errorf("restore: nothing was changed: %w", err)
@@ -93,7 +93,7 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 		}
 	}
 	if o.CheckOnly && len(r.Alive) == 0 {
-		err = r.inMemory(ctx, cl, &o, losses)
+		err = r.inMemory(ctx, cl.Buckets, &o, losses)
 		return r, err
 	}
 	if err := r.takeCopy(ctx, &o); err != nil {
@@ -123,7 +123,7 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 	case v != core.Done:
 		return r, cl.incidents.Explain(errors.New("restore: " + r.Why))
 	case o.CheckOnly:
-		return r, r.checkLog(ctx, cl, &o)
+		return r, r.checkLog(ctx, cl.Buckets, &o)
 	}
 	return r, nil
 }
@@ -137,12 +137,15 @@ func (r *Restored) open(ctx context.Context, c Config, o *RestoreOptions) (cl *C
 	if err != nil {
 		return nil, nil, err
 	}
-	if cl, err = openBuckets(ctx, c, r.Cluster); err != nil {
+	c.Unprobed = true // Only a server needs that, and probeForServer does it.
+	b, err := openBuckets(ctx, c, r.Cluster)
+	if err != nil {
 		if ctx.Err() == nil && isGone(err) {
 			err = remedy.LostBucket.Errorf("%w", err)
 		}
 		return nil, nil, err
 	}
+	cl = b.WithRows(c.Meta)
 	if err = cl.checkAllAnswer(); err != nil {
 		cl.Close()
 		return nil, nil, err
@@ -164,10 +167,10 @@ func (r *Restored) lookFirst(ctx context.Context, cl *Cluster, o *RestoreOptions
 	} else if len(first.Rows) > 0 && unfinished == 0 {
 		return errInUse
 	}
-	return r.askWhoRuns(ctx, cl, o)
+	return r.askWhoRuns(ctx, cl.Buckets, o)
 }
 
-func (r *Restored) askWhoRuns(ctx context.Context, cl *Cluster, o *RestoreOptions) (err error) {
+func (r *Restored) askWhoRuns(ctx context.Context, cl *Buckets, o *RestoreOptions) (err error) {
 	if o.Progress != nil {
 		o.Progress(restore.Report{Phase: restore.Asking})
 	}
@@ -181,7 +184,7 @@ func (r *Restored) askWhoRuns(ctx context.Context, cl *Cluster, o *RestoreOption
 }
 
 // checkLog reads the change log that a restore would replay.
-func (r *Restored) checkLog(ctx context.Context, cl *Cluster, o *RestoreOptions) error {
+func (r *Restored) checkLog(ctx context.Context, cl *Buckets, o *RestoreOptions) error {
 	var v BackupVerdict
 	for _, store := range cl.Stores.ByClass[core.Standard] {
 		if err := cl.verifyLog(ctx, store, r.Backup, &v); err != nil { // That is no loss.
@@ -206,9 +209,9 @@ func isGone(err error) bool {
 	return errors.As(err, &wrong) && !wrong.Denied
 }
 
-func (c *Cluster) checkAllAnswer() error {
+func (c *Buckets) checkAllAnswer() error {
 	for _, name := range c.storeNames() {
-		if _, late := c.objects[name].(*lateStore); late {
+		if c.Bucket(name).IsLate {
 			return remedy.LostBucket.Errorf("%s does not answer: %w", c.named(name), errStoreUnavailable)
 		}
 	}
@@ -229,7 +232,7 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 	if err := r.weighConsent(ctx, cl, o); err != nil {
 		return nil, err
 	}
-	if err := r.source.checkUploaded(ctx, cl, c.S3.Renamed, m, o); err != nil {
+	if err := r.source.checkUploaded(ctx, cl, c, m, o); err != nil {
 		return nil, err
 	}
 	o.Lost, o.Retired = slices.DeleteFunc(slices.Clone(o.Lost), m.IsRetired), m.Retired
@@ -259,7 +262,7 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 }
 
 // openNewest opens the standard buckets, and reads the newest manifest.
-func (r *Restored) openNewest(ctx context.Context, c Config, o *RestoreOptions) (*Cluster, error) {
+func (r *Restored) openNewest(ctx context.Context, c Config, o *RestoreOptions) (*Buckets, error) {
 	cl, err := OpenBackups(ctx, c, o.Cluster)
 	if err == nil {
 		r.Cluster = cl.identity.Cluster

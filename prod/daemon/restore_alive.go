@@ -70,9 +70,9 @@ func FindRunning(ctx context.Context, c Config, cluster format.Membership) ([]st
 }
 
 // IsStopped reports whether it is sure that no process of a cluster with one store runs. It is FindRunning for
-// a caller that has nothing but that store: of c, it needs only S3 and Meta, and sends nothing to the metastore.
+// a caller that has nothing but that store: of c, it needs only S3.
 func IsStopped(ctx context.Context, c Config, store core.Store, cluster format.Membership) bool {
-	c = Config{S3: c.S3, Meta: c.Meta, Log: c.Log, Dials: agreedDials(cluster.Agreement, DefaultDials())}
+	c = Config{S3: c.S3, Log: c.Log, Dials: agreedDials(cluster.Agreement, DefaultDials())}
 	c.Buckets[core.Standard] = []string{string(store)}
 	running, err := FindRunning(ctx, c, cluster)
 	if err != nil && ctx.Err() == nil { // One failed request must not keep the cluster from moving to the copy.
@@ -82,7 +82,7 @@ func IsStopped(ctx context.Context, c Config, store core.Store, cluster format.M
 }
 
 // findAlive names the processes that run: some or, after the whole wait, all.
-func (c *Cluster) findAlive(ctx context.Context, all bool) (alive []string, err error) {
+func (c *Buckets) findAlive(ctx context.Context, all bool) (alive []string, err error) {
 	heard, _, err := c.ask(ctx, func(answer) bool { return !all })
 	for _, a := range heard {
 		alive = append(alive, a.who)
@@ -103,7 +103,7 @@ const unanswered = "wrote"
 // ask asks in every standard store which processes run, and waits until each has had time to check the
 // stores, or until an answer suffices. Releases before format 3 do not answer, and show only by what
 // they write.
-func (c *Cluster) ask(ctx context.Context, suffices func(answer) bool) (heard []answer, before writes, err error) {
+func (c *Buckets) ask(ctx context.Context, suffices func(answer) bool) (heard []answer, before writes, err error) {
 	q, err := c.newQuestion()
 	if err != nil {
 		return nil, before, err
@@ -111,7 +111,7 @@ func (c *Cluster) ask(ctx context.Context, suffices func(answer) bool) (heard []
 	defer q.endAsCrash()
 	defer q.remove(ctx)
 	for _, store := range q.stores {
-		create := core.Create(core.Obj{Store: store, Key: keys.Question(q.asked)}, core.LiteralBody(operator()), c.Dials.NotAfter(c.now()))
+		create := core.Create(core.Obj{Store: store, Key: keys.Question(q.asked)}, core.LiteralBody(operator()), c.Dials.NotAfter(c.Now()))
 		if outcome := q.driver.Ensure(ctx, create).Outcome; outcome != core.OK {
 			return nil, before, q.driver.Explain(fmt.Errorf("%s takes no writes (%s): %w", c.named(store), outcome, errStoreUnavailable))
 		}
@@ -146,7 +146,7 @@ type writes struct {
 	log, generation, term string
 }
 
-func (c *Cluster) lastWrites(ctx context.Context, q *question) (w writes, err error) {
+func (c *Buckets) lastWrites(ctx context.Context, q *question) (w writes, err error) {
 	var list backup.List
 	if list, err = c.listBackups(ctx); err != nil || len(list.Backups) == 0 {
 		return w, err
@@ -186,9 +186,9 @@ type question struct {
 	asked  core.Ms
 }
 
-func (c *Cluster) newQuestion() (*question, error) {
-	h, err := c.newBackupHost(c.Log)
-	return &question{host: h, stores: c.Stores.ByClass[core.Standard], asked: c.now()}, err
+func (c *Buckets) newQuestion() (*question, error) {
+	h, err := c.BucketHost()
+	return &question{host: h, stores: c.Stores.ByClass[core.Standard], asked: c.Now()}, err
 }
 
 func (q *question) list(ctx context.Context, store core.Store, prefix, after string, limit int) (core.Reply, error) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"nova/core"
 	"nova/core/keys"
 	"nova/prod/mirror"
 )
@@ -20,7 +19,7 @@ import (
 const GenerationWord = "generation-"
 
 // weighConsent decides whether the flags of a server accept the loss at hand.
-func (r *Restored) weighConsent(ctx context.Context, cl *Cluster, o *RestoreOptions) error {
+func (r *Restored) weighConsent(ctx context.Context, cl *Buckets, o *RestoreOptions) error {
 	isGiven := o.AcceptLoss || o.AcceptLossOf != 0
 	if !o.Serves || !isGiven {
 		return nil
@@ -61,16 +60,15 @@ const noteWithin = 30 * time.Second
 
 // NoteConsent records whether the server that is about to serve has --accept-loss without a generation among its
 // flags. A failure does not keep it from serving.
-func (c *Cluster) NoteConsent(ctx context.Context, isGiven bool) {
+func (c *Buckets) NoteConsent(ctx context.Context, isGiven bool) {
 	ctx, cancel := context.WithTimeout(ctx, noteWithin)
 	defer cancel()
 	standard, err := c.standardStores()
 	if err == nil {
 		err = errStoreUnavailable
 	}
-	for i, s := range standard {
-		_, isLate := c.objects[c.Stores.ByClass[core.Standard][i]].(*lateStore)
-		if !isLate && mirror.SetMark(ctx, s, keys.AcceptsLossKey, isGiven) == nil {
+	for _, s := range standard {
+		if !c.Bucket(s.Name()).IsLate && mirror.SetMark(ctx, s, keys.AcceptsLossKey, isGiven) == nil {
 			err = nil
 		}
 	}

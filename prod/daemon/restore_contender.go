@@ -122,8 +122,8 @@ func (n *Contender) keepAnswering(ctx context.Context) {
 }
 
 // answer answers the newest question in a store, and returns the key of the last answer that it has given.
-func (n *Contender) answer(ctx context.Context, cl *Cluster, q *question, store core.Store, given string) string {
-	page, err := q.list(ctx, store, keys.QuestionsPrefix, keys.Question(cl.now()-gate.QuestionLife), 1000)
+func (n *Contender) answer(ctx context.Context, cl *Buckets, q *question, store core.Store, given string) string {
+	page, err := q.list(ctx, store, keys.QuestionsPrefix, keys.Question(cl.Now()-gate.QuestionLife), 1000)
 	if err == nil {
 		n.reached.Store(time.Now().UnixNano())
 	}
@@ -132,7 +132,7 @@ func (n *Contender) answer(ctx context.Context, cl *Cluster, q *question, store 
 	}
 	asked, _ := keys.ParseQuestion(page.Items[len(page.Items)-1].Key) // An answer to no question is removed with the others.
 	key, who := keys.AnswersTo(asked)+*n.standing.Load()+n.id, "a server that is starting or restoring ("+operator()+")"
-	if key == given || q.driver.Do(ctx, core.Create(core.Obj{Store: store, Key: key}, core.LiteralBody(who), cl.Dials.NotAfter(cl.now()))).Outcome != core.OK {
+	if key == given || q.driver.Do(ctx, core.Create(core.Obj{Store: store, Key: key}, core.LiteralBody(who), cl.Dials.NotAfter(cl.Now()))).Outcome != core.OK {
 		return given
 	}
 	return key
@@ -141,7 +141,7 @@ func (n *Contender) answer(ctx context.Context, cl *Cluster, q *question, store 
 // Ask returns the strongest answer to the question who runs, and who gave it. It ends early at one that is
 // enough. current is the cluster in the metastore, unless that is to be restored.
 func (n *Contender) Ask(ctx context.Context, current format.Membership, enough start.Others) (strongest start.Others, who string, err error) {
-	var cl *Cluster
+	var cl *Buckets
 	if c, o := n.config, n.options; current.ID == "" {
 		cl, err = openToAsk(ctx, c, &o)
 	} else {
@@ -166,12 +166,13 @@ func (n *Contender) Ask(ctx context.Context, current format.Membership, enough s
 }
 
 // openToAsk refuses before the question what the restore would refuse after it.
-func openToAsk(ctx context.Context, c Config, o *RestoreOptions) (*Cluster, error) {
+func openToAsk(ctx context.Context, c Config, o *RestoreOptions) (*Buckets, error) {
 	var r Restored
-	cl, _, err := r.open(ctx, c, o)
+	on, _, err := r.open(ctx, c, o)
 	if err != nil {
 		return nil, r.explainConsent(err)
 	}
+	cl := on.Buckets
 	if err := r.traceOrigin(ctx, cl, o); err != nil {
 		cl.Close()
 		return nil, err
@@ -197,7 +198,7 @@ func (n *Contender) weigh(a answer) start.Others {
 var errOpposed = errors.New("restore: nothing was changed: another process has written to the buckets since the question who runs")
 
 // checkUnwritten spares a second question: a process that starts, or reaches its metastore again, takes a term.
-func (c *Cluster) checkUnwritten(ctx context.Context, before writes) error {
+func (c *Buckets) checkUnwritten(ctx context.Context, before writes) error {
 	now, err := c.readLastWrites(ctx)
 	if err == nil && now != before {
 		return errOpposed
@@ -205,7 +206,7 @@ func (c *Cluster) checkUnwritten(ctx context.Context, before writes) error {
 	return err
 }
 
-func (c *Cluster) readLastWrites(ctx context.Context) (writes, error) {
+func (c *Buckets) readLastWrites(ctx context.Context) (writes, error) {
 	q, err := c.newQuestion()
 	if err != nil {
 		return writes{}, err

@@ -33,7 +33,7 @@ type source struct {
 }
 
 // traceOrigin finds out whether the buckets are a copy, and refuses one whose tokens need a choice. It writes nothing.
-func (r *Restored) traceOrigin(ctx context.Context, cl *Cluster, o *RestoreOptions) error {
+func (r *Restored) traceOrigin(ctx context.Context, cl *Buckets, o *RestoreOptions) error {
 	standard, err := cl.standardStores()
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func unlessUnfit(err error) error {
 	return fmt.Errorf("%w: %w", errStoreUnavailable, err)
 }
 
-func (c *Cluster) standardStores() (all []*store.Store, _ error) {
+func (c *Buckets) standardStores() (all []*store.Store, _ error) {
 	for _, name := range c.Stores.ByClass[core.Standard] {
 		s, err := c.s3.Store(name, store.Bucket{Name: string(name)})
 		if err != nil {
@@ -113,17 +113,14 @@ func (r *Restored) takeCopy(ctx context.Context, o *RestoreOptions) (err error) 
 
 // countTokens runs the restore on temporary rows until it has replayed the log, so it counts exactly the tokens that
 // would come back.
-func (r *Restored) countTokens(ctx context.Context, cl *Cluster, order restore.Order) (int64, error) {
+func (r *Restored) countTokens(ctx context.Context, cl *Buckets, order restore.Order) (int64, error) {
 	unfinished, err := mirror.Unfinished(ctx, r.source.store, r.source.state)
 	if err != nil {
 		return 0, unlessUnfit(err)
 	}
 	var dry dryrun.Host
 	defer dry.Close()
-	h, err := cl.newHost("restore", nil, cl.Log, func(o *driver.Options) {
-		dry.Apply(o)
-		o.Interceptor = tokensOnly{&dry, unfinished}
-	})
+	h, err := cl.TrialHost("restore", &dry, tokensOnly{&dry, unfinished}, dry.Begin(cl.Now))
 	if err != nil {
 		return 0, err
 	}
@@ -132,7 +129,7 @@ func (r *Restored) countTokens(ctx context.Context, cl *Cluster, order restore.O
 	defer stop()
 	var m restore.Restore
 	order.CheckOnly = false
-	err = cl.runUnrecorded(trial, h, func(t core.Turn) bool {
+	err = h.Run(trial, func(t core.Turn) bool {
 		v := m.Step(t, &h.env, &order)
 		dry.SkipWaits.Store(m.Report.Phase == restore.Waiting)
 		if m.Report.Phase >= restore.Absorbing || m.Report.Retries > pastRetries {

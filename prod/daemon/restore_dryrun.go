@@ -13,10 +13,10 @@ import (
 
 // inMemory runs the restore itself on temporary rows, up to its first backup. So it reports the losses
 // that the restore would. No process may be running: what that writes meanwhile would look like a loss.
-func (r *Restored) inMemory(ctx context.Context, cl *Cluster, o *RestoreOptions, losses []string) error {
+func (r *Restored) inMemory(ctx context.Context, cl *Buckets, o *RestoreOptions, losses []string) error {
 	var dry dryrun.Host
 	defer dry.Close()
-	h, err := cl.newHost("restore", nil, cl.Log, dry.Apply)
+	h, err := cl.TrialHost("restore", &dry, &dry, dry.Begin(cl.Now))
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (r *Restored) inMemory(ctx context.Context, cl *Cluster, o *RestoreOptions,
 	defer stop()
 	m, order := restore.Restore{Report: restore.Report{Losses: losses}}, o.Order
 	order.CheckOnly = false
-	err = cl.runUnrecorded(trial, h, func(t core.Turn) bool {
+	err = h.Run(trial, func(t core.Turn) bool {
 		v := m.Step(t, &h.env, &order)
 		dry.SkipWaits.Store(m.Report.Phase == restore.Waiting)
 		if m.Report.Phase == restore.BackingUp || dry.Err() != nil {

@@ -22,22 +22,20 @@ var errRestoreReconnected = errors.New("the metastore was restarted, replaced or
 func (c *Cluster) runRestore(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (v core.Verdict, err error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	var h *host
-	h, err = c.newHost("backup", nil, c.Log, func(o *driver.Options) {
-		meta := &oneConnection{session: o.Meta, db: c.meta, stop: stop}
-		o.Meta, o.JoinedScans, o.ScanAt = meta, meta, meta.Rows
-		pauses := func(ctx context.Context, claim []core.Write) error { return c.restorePauses(ctx, h.driver, claim) }
-		o.Interceptor = beforePublishing{stepwiseDeletes{meta}, pauses, c.Log}
-		o.Stores, _ = c.guardedByClock(meta)
-	})
+	session, err := c.metastore()
 	if err != nil {
 		return v, err
 	}
-	defer h.endAsCrash() // It holds no lease.
-	err = c.runUnrecorded(ctx, h, func(t core.Turn) bool {
-		v = step(t, &h.env)
-		return v != core.Working
-	})
+	defer meta.Abandon(session) // It holds no lease.
+	var h *host
+	rows := &oneConnection{session: session, db: c.meta, stop: stop}
+	pauses := func(ctx context.Context, claim []core.Write) error { return c.restorePauses(ctx, h.driver, claim) }
+	h, err = c.RestoreHost(rows, beforePublishing{stepwiseDeletes{rows}, pauses, c.Log})
+	if err != nil {
+		return v, err
+	}
+	defer h.endAsCrash()
+	v, err = h.RunToVerdict(ctx, step)
 	if err != nil {
 		return v, cmp.Or(context.Cause(ctx), err)
 	}
@@ -69,6 +67,10 @@ func (o *oneConnection) Get(ctx context.Context, keys []string) ([]core.Reply, e
 
 func (o *oneConnection) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	return o.session.Scan(o.checked(ctx), from, end, limit)
+}
+
+func (o *oneConnection) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	return meta.ScanInTurn(ctx, o, scans)
 }
 
 func (o *oneConnection) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {

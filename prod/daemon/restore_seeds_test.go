@@ -135,7 +135,7 @@ func (s *restoreSeed) serve(ctx context.Context, c *Cluster, session *Session) {
 }
 
 func (s *restoreSeed) copyPause(ctx context.Context, c *Cluster) {
-	h, err := c.newHost("pauses", nil, c.Log, nil)
+	h, err := c.HelperHost("pauses", c.Log, c.objects)
 	s.must(err)
 	defer h.endAsCrash()
 	until := WallClock() + core.Ms(MostPause.Milliseconds())

@@ -50,7 +50,7 @@ func (r *Restored) checkForServer(c *Config, o *RestoreOptions) error {
 
 // probeForServer requires that the rows can fit, that each of a server's buckets can do what Nova needs, and that
 // a new one is unused.
-func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Cluster, o *RestoreOptions) error {
+func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Buckets, o *RestoreOptions) error {
 	if c.EtcdQuota > 0 && r.manifest.Bytes > c.EtcdQuota {
 		return fmt.Errorf("the newest backup has %d MiB, more than the metastore's quota of %d MiB: raise that", r.manifest.Bytes>>20, c.EtcdQuota>>20)
 	}
@@ -89,7 +89,7 @@ func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Cluster, o 
 
 // checkLostAreLeftOut refuses a lost bucket that the server would open after the restore, and then refuse.
 // A server starts without one that does not answer.
-func (r *Restored) checkLostAreLeftOut(ctx context.Context, c *Config, cl *Cluster, o *RestoreOptions) error {
+func (r *Restored) checkLostAreLeftOut(ctx context.Context, c *Config, cl *Buckets, o *RestoreOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, admitWithin)
 	defer cancel()
 	return together(c.buckets(), func(b store.Bucket) error {
@@ -131,7 +131,7 @@ func CompareRestore(ctx context.Context, c Config, o RestoreOptions) (start.Atte
 
 // newestAttempt returns the attempt that has begun the newest generation, or "" if the cluster was never
 // restored. It also reports whether a process has taken a term in that generation.
-func (c *Cluster) newestAttempt(ctx context.Context) (attempt string, served bool, err error) {
+func (c *Buckets) newestAttempt(ctx context.Context) (attempt string, served bool, err error) {
 	q, err := c.newQuestion()
 	if err != nil {
 		return "", false, err

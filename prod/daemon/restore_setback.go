@@ -32,7 +32,7 @@ func CheckMetastore(ctx context.Context, c Config) error {
 func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o RestoreOptions, losses []string) error {
 	o.RefuseAlive, o.AcceptLoss = true, false
 	if o.Asked == nil {
-		if err := r.askWhoRuns(ctx, cl, &o); err != nil {
+		if err := r.askWhoRuns(ctx, cl.Buckets, &o); err != nil {
 			return err
 		}
 	}
@@ -41,7 +41,7 @@ func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o R
 	if o.Progress != nil {
 		o.Progress(restore.Report{Phase: restore.Checking})
 	}
-	if err := r.inMemory(ctx, cl, &trial, losses); err != nil {
+	if err := r.inMemory(ctx, cl.Buckets, &trial, losses); err != nil {
 		if len(r.Losses) > 0 {
 			return remedy.Restore.After("the old rows are kept. To give up what is missing, add --accept-loss, and").Errorf("%w", err)
 		}
@@ -52,7 +52,7 @@ func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o R
 			return err
 		}
 	} else if time.Since(asked) > leastToAnswer {
-		if err := r.askWhoRuns(ctx, cl, &o); err != nil {
+		if err := r.askWhoRuns(ctx, cl.Buckets, &o); err != nil {
 			return err
 		}
 	}

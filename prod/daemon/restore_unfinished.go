@@ -18,7 +18,7 @@ import (
 //
 // Another cluster's second bucket can look the same, and a generation there would end that cluster. So the cluster
 // must be named after the first standard bucket, as nova serve names it.
-func (r *Restored) openUnfinished(ctx context.Context, c Config, o *RestoreOptions, why error) (*Cluster, error) {
+func (r *Restored) openUnfinished(ctx context.Context, c Config, o *RestoreOptions, why error) (*Buckets, error) {
 	cluster, err := findCluster(ctx, &c, o.Cluster)
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (r *Restored) openUnfinished(ctx context.Context, c Config, o *RestoreOptio
 	}
 	o.NewCluster = m.Encode()
 	r.Cluster, r.membership, r.manifest = cluster, m, format.Manifest{Cluster: o.NewCluster}
-	c.Buckets[core.Express] = nil
+	c.Buckets[core.Express], c.Unprobed = nil, true
 	return openBuckets(ctx, c, cluster)
 }
 

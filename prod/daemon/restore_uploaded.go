@@ -19,8 +19,8 @@ const localStore = "local"
 
 // checkUploaded refuses to restore from a bucket that is given under a wrong name, or that may lack
 // records. Slots that a copy or an upload lacks would look like the end of their chain.
-func (from *source) checkUploaded(ctx context.Context, cl *Cluster, renamed map[string]string, m format.Membership, o *RestoreOptions) error {
-	given := cl.storeNames()
+func (from *source) checkUploaded(ctx context.Context, cl *Buckets, c *Config, m format.Membership, o *RestoreOptions) error {
+	given, renamed := cl.storeNames(), c.S3.Renamed
 	if !slices.ContainsFunc(given, func(s core.Store) bool { return slices.Contains(m.Stores, s) }) {
 		return cl.misnamed(m, given[0], cmp.Or(renamed[string(given[0])], string(given[0])))
 	}
@@ -34,7 +34,9 @@ func (from *source) checkUploaded(ctx context.Context, cl *Cluster, renamed map[
 		return nil
 	}
 	if o.ReplaceSetBack { // Any other restore needs an empty metastore.
-		r.Progress = cl.readProgress
+		r.Progress = func(ctx context.Context) (copies.Progress, error) {
+			return ReadProgress(ctx, c.Meta, cl.Identity().Cluster)
+		}
 	}
 	s, err := cl.s3.Store(name, store.Bucket{Name: string(name)})
 	if err != nil {
@@ -53,7 +55,7 @@ func (from *source) checkUploaded(ctx context.Context, cl *Cluster, renamed map[
 }
 
 // misnamed says how to give a store, whose bucket holds a cluster that does not know the store's name.
-func (c *Cluster) misnamed(m format.Membership, given core.Store, bucket string) error {
+func (c *Buckets) misnamed(m format.Membership, given core.Store, bucket string) error {
 	store, err := c.s3.Store(given, store.Bucket{Name: string(given)})
 	switch {
 	case err != nil:
@@ -66,7 +68,7 @@ func (c *Cluster) misnamed(m format.Membership, given core.Store, bucket string)
 	return fmt.Errorf("%s knows its bucket by the name %s: give it as %[2]s=%s", m.Cluster, m.Home(), store.Place())
 }
 
-func checkCopy(cl *Cluster, s *store.Store, began core.Ms, o *RestoreOptions) error {
+func checkCopy(cl *Buckets, s *store.Store, began core.Ms, o *RestoreOptions) error {
 	at := time.UnixMilli(int64(began)).UTC().Format(time.RFC3339)
 	switch {
 	case began == 0 && o.AcceptLoss:
@@ -81,7 +83,7 @@ func checkCopy(cl *Cluster, s *store.Store, began core.Ms, o *RestoreOptions) er
 }
 
 // markBegunInBucket spares a new cluster whose bucket is given as local=s3://NAME the check of an upload.
-func (c *Cluster) markBegunInBucket(ctx context.Context) error {
+func (c *Buckets) markBegunInBucket(ctx context.Context) error {
 	if c.identity.Home() != localStore || c.s3.Backend() != nil {
 		return nil
 	}
@@ -93,7 +95,7 @@ func (c *Cluster) markBegunInBucket(ctx context.Context) error {
 }
 
 // named calls a store "bucket NAME", or "directory DIR", for messages.
-func (c *Cluster) named(store core.Store) string { return nameIn(c.s3, string(store)) }
+func (c *Buckets) named(store core.Store) string { return nameIn(c.s3, string(store)) }
 
 func nameIn(e *store.Endpoint, bucket string) string {
 	if local := e.Backend(); local != nil {

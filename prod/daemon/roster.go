@@ -18,11 +18,11 @@ import (
 // carries its requests to other servers. The Metrics of t include the roster's from then on.
 func NewRoster(c *Cluster, t *Tally, name string, peers http.RoundTripper) (*roster.Roster, error) {
 	// Leases are renewed after a third of their time, so this one outlasts those of a killed process's stars.
-	session, err := c.checkedMeta().Session(c.starLease()*8/5, c.Log)
+	session, err := c.checked.Session(c.starLease()*8/5, c.Log)
 	if err != nil {
 		return nil, err
 	}
-	r := roster.New(roster.Config{ID: processName(name), Meta: c.meta, Session: session, Now: c.now, Buckets: bucketProbe{c}, Peers: peers})
+	r := roster.New(roster.Config{ID: processName(name), Meta: c.meta, Session: session, Now: c.Now, Buckets: bucketProbe{c}, Peers: peers})
 	t.measures.roster = r
 	return r, nil
 }
@@ -62,4 +62,4 @@ func (p bucketProbe) Suspect() bool {
 	return slices.ContainsFunc(p.c.incidents.Away(), func(what string) bool { return what != driver.MetastoreAnswers && what != driver.MetastoreSpace })
 }
 
-func (p bucketProbe) Unchecked() bool { return p.c.gate != nil && p.c.gate.Err() != nil }
+func (p bucketProbe) Unchecked() bool { return p.c.Gate.Err() != nil }

@@ -14,7 +14,6 @@ import (
 	"nova/core/plan"
 	"nova/internal/sizes"
 	"nova/prod/admin/verify"
-	"nova/prod/driver"
 )
 
 // ScrubOptions says what Scrub reads, and how.
@@ -103,10 +102,7 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 	}
 	state.Scope = scope
 	budgets := verify.NewBudgets(o.BytesPerSecond, c.storeNames())
-	h, err := c.newHost("scrub", nil, c.Log, func(x *driver.Options) {
-		x.OnNote, x.Bytes, x.Requests = nil, budgets.Bytes, budgets.Requests
-		x.Stores = c.uncachedStores()
-	})
+	h, err := c.InspectorHost("scrub", c.uncachedStores(), budgets.Bytes, budgets.Requests)
 	if err != nil {
 		return fmt.Errorf("scrub: %w", err)
 	}
@@ -206,7 +202,7 @@ func (s *scrub) flush(ctx context.Context) error {
 	}
 	doubtful := make([]bool, len(b.pending))
 	var checks core.Group[placeCheck]
-	if err := s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool {
+	if err := s.host.Run(ctx, func(t core.Turn) bool {
 		return checks.Run(t, len(b.pending), scrubWidth, func(i int, m *placeCheck, t core.Turn) bool {
 			p := &b.pending[i]
 			if s.intact.has(p.Replicas[0].Key) {
@@ -241,7 +237,7 @@ func (s *scrub) checkRecords(ctx context.Context, p *scrubbedPlace) error {
 	for range verbTries {
 		var m duty.RecordCheck
 		v := core.Working
-		if err := s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool { v = m.Step(t, &s.host.env, suspect); return v != core.Working }); err != nil {
+		if err := s.host.Run(ctx, func(t core.Turn) bool { v = m.Step(t, &s.host.env, suspect); return v != core.Working }); err != nil {
 			return err
 		}
 		if v != core.Done {
@@ -279,7 +275,7 @@ func (s *scrub) checkCopies(ctx context.Context, objects [][]core.Obj, needed fu
 	if slices.ContainsFunc(objects, func(o []core.Obj) bool { return strings.HasPrefix(o[0].Key, keys.PartsPrefix) }) {
 		width = scrubParts
 	}
-	if err := s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool {
+	if err := s.host.Run(ctx, func(t core.Turn) bool {
 		return group.Run(t, len(objects), width, func(i int, _ *struct{}, t core.Turn) bool {
 			return checks[i].Step(t, &s.host.env, objects[i][0].Key, s.c.storesOf(objects[i]), true) != core.Working
 		})
@@ -300,7 +296,7 @@ func (s *scrub) checkCopies(ctx context.Context, objects [][]core.Obj, needed fu
 		}
 		for try, v := 0, core.Again; s.options.Report && s.room[1] > 0 && v == core.Again && try < verbTries; try++ {
 			m = duty.CopyCheck{}
-			if err := s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool { v = m.Step(t, &s.host.env, key, stores, false); return v != core.Working }); err != nil {
+			if err := s.host.Run(ctx, func(t core.Turn) bool { v = m.Step(t, &s.host.env, key, stores, false); return v != core.Working }); err != nil {
 				return err
 			}
 		}

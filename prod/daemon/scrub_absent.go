@@ -62,7 +62,7 @@ func (s *scrub) absentLogs(ctx context.Context, log []string, logged map[core.Ve
 			break
 		}
 		var reads core.Group[backup.Read]
-		if err := s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool {
+		if err := s.host.Run(ctx, func(t core.Turn) bool {
 			return reads.Run(t, len(page), scrubWidth, func(i int, read *backup.Read, t core.Turn) bool {
 				rows, v := read.Rows(t, s.c.Stores.ByClass[core.Standard], page[i])
 				if v == core.Again || v == core.Broken { // It may have any row, and its own check reports it.

@@ -82,23 +82,6 @@ func (s *scrub) listOwn(ctx context.Context, prefix, start string) (all []string
 	return all, unanswered == 0
 }
 
-// listAll returns the keys under a prefix in any of the stores, ascending, and how many stores failed.
-func (h *host) listAll(ctx context.Context, stores []core.Store, prefix, start string) (all []string, unanswered int64) {
-	for _, store := range stores {
-		for after, more := start, true; more; {
-			page := h.driver.Do(ctx, core.List(store, prefix, after, 1000))
-			if more = page.More; page.Outcome != core.OK {
-				unanswered++
-			}
-			for _, item := range page.Items {
-				all, after = append(all, item.Key), item.Key
-			}
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all), unanswered
-}
-
 // retainedBackups counts the backups as unchecked if no store lists them.
 func (s *scrub) retainedBackups(ctx context.Context) []keys.Backup {
 	list, err := s.c.listBackups(ctx)

@@ -1,8 +1,8 @@
 package daemon
 
 import (
-	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -11,18 +11,18 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/driver"
+	"nova/internal/testkit/memstores"
 )
 
 // partReads counts the reads of backups' parts, each of which takes a moment.
 type partReads struct {
-	driver.ObjectStore
+	next           http.Handler
 	mu             sync.Mutex
 	all, now, most int
 }
 
-func (p *partReads) Do(ctx context.Context, op core.Op, body *driver.Body) (core.Reply, error) {
-	if op.Kind == core.KReadTail && strings.HasPrefix(op.Key, keys.PartsPrefix) {
+func (p *partReads) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Method == http.MethodGet && strings.Contains(r.URL.Path, keys.PartsPrefix) {
 		p.mu.Lock()
 		p.all, p.now, p.most = p.all+1, p.now+1, max(p.most, p.now+1)
 		p.mu.Unlock()
@@ -31,14 +31,16 @@ func (p *partReads) Do(ctx context.Context, op core.Op, body *driver.Body) (core
 		p.now--
 		p.mu.Unlock()
 	}
-	return p.ObjectStore.Do(ctx, op, body)
+	p.next.ServeHTTP(w, r)
 }
 
 // Each part is read whole into memory, and has up to 5 MiB.
 func TestAScrubReadsFewPartsOfABackupAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dials := DefaultDials()
-		c, stores := clusterOn(t, dials)
+		stores := memstores.Start(t, DefaultDials())
+		config, reads := configOf(t, stores), &partReads{next: stores.S3Handler}
+		config.S3.URL, _ = stores.Serve(reads)
+		c := opened(t, config)
 		stores.AllowDamage()
 		for i := range 2 * scrubWidth {
 			stores.Do(core.Txn(core.Put(fmt.Sprint("other/", i), "value")))
@@ -48,9 +50,9 @@ func TestAScrubReadsFewPartsOfABackupAtOnce(t *testing.T) {
 		if err := c.BeginBackups(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		home := c.Stores.Home(core.Standard)
-		reads := &partReads{ObjectStore: c.objects[home]}
-		c.objects[home] = reads
+		reads.mu.Lock()
+		reads.all, reads.most = 0, 0
+		reads.mu.Unlock()
 		var found Scrubbed
 		if err := c.Scrub(t.Context(), ScrubOptions{}, &found); err != nil || reads.all < scrubWidth || reads.most > 8 {
 			t.Errorf("%d parts are read, %d at once: %v", reads.all, reads.most, err)

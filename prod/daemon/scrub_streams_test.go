@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"slices"
@@ -19,19 +18,21 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/backlog"
+	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
-	"nova/prod/driver"
 	"nova/prod/meta"
+	"nova/prod/mirror"
+	"nova/prod/store"
 )
 
 // slottedCluster is a read-only metastore and store. Each record has a ref, and shares its slot with
 // those of neighbouring streams.
 type slottedCluster struct {
-	driver.ObjectStore
-	rows, slots map[string]string
-	sorted      []string // keys of rows
-	getTakes    time.Duration
-	front       driver.ObjectStore // what the cluster opens instead of the store; may be nil
+	meta.Unmeasured
+	rows, slots  map[string]string
+	sorted       []string // keys of rows
+	getTakes     time.Duration
+	takesNoProbe atomic.Bool // so the store is not admitted
 
 	mu                 sync.Mutex
 	reads              map[string]int // by first key, of rows and of slots
@@ -77,17 +78,50 @@ func (c *slottedCluster) addSlot(firstStream, streams int, record uint64) {
 	}
 }
 
+// open opens the store as a directory that holds the slots.
+func (c *slottedCluster) open(t *testing.T) *Cluster {
+	identity := format.Cluster{ID: store.NewID(), Name: "test"}
+	var objects sync.Mutex
+	bucket := &memstores.Directory{Name: string(vastStore), Objects: map[string]string{}}
+	bucket.Call = func(_ context.Context, name string, effect func() core.Reply) (core.Reply, error) {
+		_, key, _ := strings.Cut(name, identity.ID+"/")
+		if strings.HasPrefix(key, store.ProbePrefix) && c.takesNoProbe.Load() {
+			return core.Reply{Outcome: core.Unknown}, memstores.ErrLost
+		}
+		if !strings.HasPrefix(key, keys.OwnPrefix) {
+			c.mu.Lock()
+			c.reads[key]++
+			c.mu.Unlock()
+			time.Sleep(c.getTakes)
+		}
+		objects.Lock()
+		defer objects.Unlock()
+		return effect(), nil
+	}
+	for key, content := range c.slots {
+		bucket.Objects[identity.ID+"/"+key] = content
+	}
+	config := Config{Dials: core.SpecDials(), Log: slog.New(slog.DiscardHandler), S3: store.Config{Backend: bucket}, Unprobed: !c.takesNoProbe.Load()}
+	config.Buckets[core.Standard] = []string{bucket.Name}
+	home, err := mirror.Connect(config.S3, vastStore)
+	if err == nil {
+		defer home.Endpoint().Close()
+		err = home.WriteCluster(t.Context(), identity, format.Newest())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := openBuckets(t.Context(), config, identity)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(b.Close)
+	return b.WithRows(c)
+}
+
 func (c *slottedCluster) scrub(t *testing.T, o ScrubOptions, state *Scrubbed) error {
-	cluster := &Cluster{
-		Dials: core.SpecDials(), Log: slog.New(slog.DiscardHandler),
-		meta: c, objects: map[core.Store]driver.ObjectStore{vastStore: c},
-	}
-	if c.front != nil {
-		cluster.objects[vastStore] = c.front
-	}
-	cluster.Stores.ByClass[core.Standard] = []core.Store{vastStore}
 	o.Basin = "b"
-	return cluster.Scrub(t.Context(), o, state)
+	return c.open(t).Scrub(t.Context(), o, state)
 }
 
 func (c *slottedCluster) between(from, end string) []string {
@@ -117,31 +151,6 @@ func (c *slottedCluster) Rows(_ context.Context, _ int64, from, end string, limi
 		page.Rows = append(page.Rows, core.Row{Version: core.Version{Key: key, Rev: 1}, Val: c.rows[key]})
 	}
 	return page, nil
-}
-
-func (c *slottedCluster) get(key string) core.Reply {
-	c.mu.Lock()
-	c.reads[key]++
-	c.mu.Unlock()
-	time.Sleep(c.getTakes)
-	if slot, exists := c.slots[key]; exists {
-		return core.Reply{Val: slot, Size: int64(len(slot))}
-	}
-	return core.Reply{Outcome: core.Absent}
-}
-
-// Do reads a range, or a tail, which is longer than any of the slots.
-func (c *slottedCluster) Do(_ context.Context, op core.Op, _ *driver.Body) (core.Reply, error) {
-	reply := c.get(op.Key)
-	if op.Kind == core.KReadRange && reply.Outcome == core.OK {
-		reply.Val = reply.Val[op.Off : op.Off+op.Len]
-	}
-	return reply, nil
-}
-
-func (c *slottedCluster) Open(_ context.Context, key string, off, n int64) (io.ReadCloser, core.Reply, error) {
-	reply := c.get(key)
-	return io.NopCloser(io.NewSectionReader(strings.NewReader(reply.Val), off, n)), reply, nil
 }
 
 func (c *slottedCluster) Session(core.Ms, *slog.Logger) (meta.Session, error) {
@@ -326,16 +335,16 @@ func TestAScrubBelievesAStoreOnlyOnceItIsAdmitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newSlottedCluster(1, 1, 1)
 		clear(c.slots)
-		late := &lateStore{ObjectStore: c, reached: new(atomic.Bool)}
-		c.front = late
+		c.takesNoProbe.Store(true)
+		on := c.open(t)
 		var before, after Scrubbed
-		if err := c.scrub(t, ScrubOptions{}, &before); err != nil || len(before.Missing)+len(before.Copies) > 0 || before.Unchecked == 0 {
+		if err := on.Scrub(t.Context(), ScrubOptions{Basin: "b"}, &before); err != nil || len(before.Missing)+len(before.Copies) > 0 || before.Unchecked == 0 {
 			t.Errorf("before the store is admitted: %+v, %v", before, err)
 		}
-		admission := time.AfterFunc(time.Microsecond, func() { late.reached.Store(true) })
-		defer admission.Stop()
-		if err := c.scrub(t, ScrubOptions{}, &after); err != nil || len(after.Missing) != 1 {
-			t.Errorf("the store is admitted during the scrub: %+v, %v", after, err)
+		c.takesNoProbe.Store(false)
+		time.Sleep(time.Minute)
+		if err := on.Scrub(t.Context(), ScrubOptions{Basin: "b"}, &after); err != nil || len(after.Missing) != 1 {
+			t.Errorf("once the store is admitted: %+v, %v", after, err)
 		}
 	})
 }

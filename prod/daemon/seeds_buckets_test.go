@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/testkit/steptest"
@@ -155,7 +156,8 @@ func (s *clusterSeed) checkBackedUp() {
 	manifests := slices.CompactFunc(s.objects(keys.ManifestsPrefix), func(a, b core.Obj) bool { return a.Key == b.Key })
 	s.expect(len(manifests) >= backup.Retained, "the backups are %v", manifests)
 	for _, o := range manifests[len(manifests)-backup.Retained:] {
-		got, _ := membershipIn(o.Key, s.object(o))
-		s.expect(got.Encode() == want.Encode(), "%v has %+v, and the metastore %+v", o, got, want)
+		val, _ := format.Unseal(o.Key, s.object(o)) // A damaged one has no row.
+		got, _ := format.DecodeManifest(val)
+		s.expect(got.Cluster == want.Encode(), "%v has %q, and the metastore %+v", o, got.Cluster, want)
 	}
 }

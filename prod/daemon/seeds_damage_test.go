@@ -101,7 +101,7 @@ func (s *clusterSeed) scrub() {
 		}
 		s.expect(s.disturbed() || found.Unchecked+found.Unanswered+found.Unrecorded == 0, "a scrub is incomplete: %+v", found)
 		s.expect(len(s.originals) > 0 || len(found.Copies) == 0, "a scrub of intact buckets finds %v", found.Copies)
-		listed := s.missing(c)
+		listed := s.missing(c.Metadata)
 		for _, b := range s.live(intact, unreadable) {
 			want, got := covers(b.stream) && b.state == unreadable, b.isAmong(found.Missing)
 			s.expect((got == want || want && found.Unchecked > 0) && (!want || !found.Intact()), "%v, and a scrub finds %+v", b, found)
@@ -164,7 +164,7 @@ func (s *clusterSeed) verifyOneChange() {
 	}))
 }
 
-func (s *clusterSeed) missing(c *Cluster) (all []MissingRange) {
+func (s *clusterSeed) missing(c *Metadata) (all []MissingRange) {
 	s.spared(func() {
 		s.must(c.Missing(s.Context(), func(m MissingRange) error { all = append(all, m); return nil }))
 	})
@@ -217,7 +217,7 @@ func (s *clusterSeed) acceptLoss() {
 func (s *clusterSeed) acceptLossIn(only string) {
 	defer s.allowLoss(noBatch)
 	s.change(30, s.inSession(func(ctx context.Context, session *Session) (err error) {
-		listed := s.missing(session.c)
+		listed := s.missing(session.c.Metadata)
 		s.allowLoss(func(b *seedBatch) bool {
 			return b.mayBeLost || b.state == unreadable && b.isAmong(listed) && (only == "" || only == b.replicas[0].Key)
 		})
@@ -282,7 +282,7 @@ func (s *clusterSeed) repair() {
 	s.allowLoss(func(b *seedBatch) bool { return o.AcceptLoss && isAbsent(b) && !isMisplaced(b) && !s.hasSlot(b, "") })
 	defer s.allowLoss(noBatch)
 	s.change(60, s.inCluster(func(ctx context.Context, c *Cluster) error {
-		listed := s.missing(c)
+		listed := s.missing(c.Metadata)
 		r, err := c.RepairBuckets(ctx, o)
 		if r.Refusal != "" && o.DryRun {
 			err = errors.New(r.Refusal)

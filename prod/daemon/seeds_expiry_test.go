@@ -19,7 +19,7 @@ import (
 // A reader is slow, its clock is ahead, and the policy may be lifted under it. It gets no record that has expired,
 // and passes none that has not.
 func TestSeedsOfExpiringReads(t *testing.T) {
-	const maxAge, margin = 20_000, dateTolerance + 1000
+	const maxAge, margin = 20_000, 2500 // A date shows the store's clock only to a second and a half.
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newClusterSeed(c, "a/x")
 		s.config.Dials = memstores.ForLongWaits(DefaultDials())

@@ -123,7 +123,7 @@ func (s *firstStarts) start(ctx context.Context, server *firstServer) {
 			s.Locked(func() { s.noteServed(server, c.identity.ID) })
 			return
 		}
-		if errors.Is(err, errRivalStart) && !IsTransient(err) {
+		if strings.Contains(err.Error(), "another first start") && !IsTransient(err) {
 			s.Errorf("a server that meets a rival must try again: %v", err)
 		}
 		s.Locked(func() { s.failure = err })

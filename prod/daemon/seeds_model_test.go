@@ -315,7 +315,7 @@ func (s *clusterSeed) readAll(ctx context.Context, session *Session) error {
 		case Reason(err) == serve.Lost:
 			s.expect(b.state == givenUp, "%v: %v", b, err)
 			s.checkLostRange(b, err)
-		case b.state == intact || !isUnreadable(err):
+		case b.state == intact || (Reason(err) != serve.Missing && Reason(err) != serve.Damaged):
 			return fmt.Errorf("%v: %w", b, err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -17,7 +18,6 @@ import (
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/format"
-	"nova/core/guard"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
@@ -34,7 +34,7 @@ func TestSeedsOfReports(t *testing.T) {
 			oneOf(s, "step", describe, count, s.shorten, s.verify, s.damageRow, s.damageRow, s.pauseAndResume, s.mixHistories)()
 		}
 		oneOf(s, "last step", s.auditWithWrongClock, s.parkAndPutBack, s.watchFormat, s.deleteInOutage,
-			s.monitor, s.decommission, s.reportObjections)()
+			s.monitor, s.decommission)()
 	}))
 }
 
@@ -101,11 +101,12 @@ func (s *clusterSeed) damageRow() {
 		defer s.withRow(key, "\xff damaged")()
 		var found Scrubbed
 		s.Log(key, s.describeStreams(ctx, session), s.readAll(ctx, session), session.c.Scrub(ctx, ScrubOptions{Basin: "one"}, &found))
-		s.expect(len(found.Missing)+len(s.missing(session.c)) == 0, "a scrub finds %+v", found)
+		s.expect(len(found.Missing)+len(s.missing(session.c.Metadata)) == 0, "a scrub finds %+v", found)
 		s.must(errorOf(session.c.Nodes(ctx)))
 		v, err := session.c.Verify(ctx, VerifyOptions{Quick: true, Report: true, Again: time.Millisecond})
 		s.expect(slices.ContainsFunc(v.Breaches, func(b law.Breach) bool { return b.Key == key }), "verify overlooks %s: %+v, %v", key, v, err)
-		s.expect(s.row(violationsKey()) != "", "the violation is not recorded: %q", v.Notes)
+		recorded, unread := session.c.Violations(ctx)
+		s.expect(recorded.Count > 0, "the violation is not recorded: %q, %v", v.Notes, unread)
 		return err
 	}))
 }
@@ -210,40 +211,6 @@ func (s *clusterSeed) monitor() {
 	}))
 }
 
-// reportObjections has jobs delete slots without evidence.
-func (s *clusterSeed) reportObjections() {
-	mode := oneOf(s, "mode", GuardRefuses, GuardReports)
-	s.change(4, s.inCluster(func(ctx context.Context, c *Cluster) (err error) {
-		var a *Auditor
-		s.spared(func() {
-			a, err = c.StartAuditor(AuditorConfig{ID: "a"})
-			s.must(err)
-			s.must(a.Close(ctx))
-		})
-		g := c.newGuard(mode, a, c.Log)
-		ctx, stop := context.WithCancel(ctx)
-		defer stop()
-		go g.writeIncidents(ctx)
-		attempts := 1 + s.below("attempts", 14)
-		for range attempts {
-			queue := oneOf(s, "queue", keys.Reap, keys.Orphan, keys.TrimCheck, keys.GC)
-			victim := core.Obj{Store: "a", Key: keys.Slot(queue.String(), 1, 0)} // It names the job.
-			e := core.Effect{Path: guard.InQueue(queue, core.Path{}, 0), Op: core.Delete(victim)}
-			g.forMachine().Sent(c.now(), &core.Effect{Path: e.Path, Op: core.Get(keys.Trim(99))})
-			g.Replied(e.Path, &core.Reply{Outcome: core.Absent})
-			reply, refused := g.Sent(c.now(), &e)
-			s.expect(refused == (mode == GuardRefuses) && refused == (reply.Outcome != core.OK), "the guard answers %v, %t", reply, refused)
-			g.Replied(e.Path, &reply)
-			time.Sleep(100 * time.Millisecond)
-		}
-		s.expect(int(a.host.tally.Objections()) == attempts, "%d objections count as %d", attempts, a.host.tally.Objections())
-		lasts := (mode == GuardReports || attempts > 4) && !s.disturbed()
-		s.expect(!lasts || a.host.tally.objectedJobs.Load() > 0, "no job is reported")
-		s.expect(!lasts || len(s.objects(keys.OwnPrefix+"incident")) > 0, "there is no incident file")
-		return nil
-	}))
-}
-
 // mixHistories gives a stream's id to another stream, as a second copy of the metastore would.
 func (s *clusterSeed) mixHistories() {
 	key := keys.Stream(s.streams[len(s.streams)-1].id)
@@ -268,9 +235,7 @@ func (s *clusterSeed) auditWithWrongClock() {
 	defer s.unchanged()()
 	s.audit()
 	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
-		stores, _ := c.guardedByClock(nil)
-		o := s.batches[0].replicas[0]
-		return s.refusal(errorOf(stores[o.Store].Delete(ctx, []string{o.Key})), "set the clocks")
+		return s.refusal(s.deleteAsAuditor(ctx, c, s.batches[0].replicas[0]), "set the clocks")
 	}))
 }
 
@@ -310,7 +275,7 @@ func (s *clusterSeed) watchFormat() {
 	}
 	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
 		defer s.withRow(keys.ClusterKey, m.Encode())()
-		defer context.AfterFunc(ctx, c.end)()
+		defer context.AfterFunc(ctx, c.Base.Close)()
 		return s.refusal(c.WatchFormat(), cause)
 	}))
 }
@@ -328,9 +293,17 @@ func (s *clusterSeed) deleteInOutage() {
 		if down == o.Store {
 			bringBack()
 		}
-		stores, _ := c.guardedByClock(nil)
-		replies, err := stores[o.Store].Delete(ctx, []string{o.Key})
-		s.expect(replies[0].Outcome != core.OK && s.object(o) != "", "%v is deleted", o)
-		return s.refusal(err, "not been reached", "slots stay")
+		return s.refusal(s.deleteAsAuditor(ctx, c, o), "not been reached", "slots stay")
 	}))
+}
+
+// deleteAsAuditor requires that an object stays, and returns why.
+func (s *clusterSeed) deleteAsAuditor(ctx context.Context, c *Cluster, o core.Obj) error {
+	var log strings.Builder
+	h, err := c.OperatorHost("test", nil, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	s.must(err)
+	outcome := h.driver.Do(ctx, core.Delete(o)).Outcome
+	h.endAsCrash()
+	s.expect(outcome != core.OK && s.object(o) != "", "%v is deleted", o)
+	return errors.New(log.String())
 }

@@ -14,8 +14,6 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/testkit/steptest"
-	"nova/prod/meta"
-	"nova/prod/store"
 	"nova/prod/store/provider"
 	"nova/prod/usage"
 )
@@ -151,10 +149,10 @@ func (s *settingsSeed) beginToUse() {
 // watch runs only the part of an auditor that watches a bucket, so that hours are cheap.
 func (s *settingsSeed) watch() (stop func()) {
 	ctx, cancel := context.WithCancel(s.Context())
-	c, err := openBuckets(ctx, s.config, s.membership().Cluster)
+	b, err := openBuckets(ctx, s.config, s.membership().Cluster)
 	s.must(err)
-	s.watched, c.unprobed = c, false
-	s.must(c.admitStore(ctx, directStore(c.objects["a"]).(*store.Store)))
+	c := b.WithRows(s.config.Meta)
+	s.watched = c
 	var running sync.WaitGroup
 	running.Go(func() { c.watchBucket(ctx, "a") })
 	stop = sync.OnceFunc(func() { cancel(); running.Wait(); c.Close() })
@@ -185,18 +183,13 @@ func (s *settingsSeed) administer() {
 // reportTakes is the time until a process's first report.
 const reportTakes = 3 * time.Second
 
-// unmeasured is a table without a history.
-type unmeasured struct{ meta.Database }
-
-func (unmeasured) History(context.Context, int64) (oldest, newest int64, _ error) { return 1, 1, nil }
-
 // report returns what nova status learns from the watching process.
 func (s *settingsSeed) report() (problems, notes string) {
 	ctx, cancel := context.WithTimeout(s.Context(), reportTakes)
 	defer cancel()
 	no := func() bool { return false }
 	m := &usage.Monitor{
-		Meta: unmeasured{s.meta}, Files: &s.watched.files, Basins: s.watched.BasinUsage(), Space: s.watched.pressure.Space,
+		Meta: s.meta, Files: &s.watched.files, Basins: s.watched.BasinUsage(), Space: s.watched.pressure.Space,
 		Requests: s.watched.s3.Requests, CountsRows: no, BackupOvertaken: no,
 	}
 	m.Run(ctx, s.meta, "watcher", 2*time.Second, s.config.Log)
@@ -221,7 +214,6 @@ func (s *settingsSeed) checkReports() {
 
 // checkedTable is a database that finds problems of its own.
 type checkedTable struct {
-	meta.Database
 	problem, note atomic.Bool
 }
 
@@ -232,8 +224,8 @@ func (t *checkedTable) VacuumNote() string { return map[bool]string{true: "a slo
 
 // watchDatabase requires that the reports follow those problems as they come and go.
 func (s *settingsSeed) watchDatabase() {
-	config, table := s.config, &checkedTable{Database: s.config.Meta}
-	config.Meta, config.Looks = table, true
+	config, table := s.config, &checkedTable{}
+	config.Postgres, config.Looks = table, true
 	c, err := Open(s.Context(), config)
 	s.must(err)
 	defer c.Close()

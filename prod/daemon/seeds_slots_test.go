@@ -33,7 +33,7 @@ func (s *clusterSeed) loseSlots() {
 			ranges, err := session.AcceptLost(soon, admin.Loss{Star: star, Epoch: epoch, From: slot, To: slot + 1})
 			s.expect(ranges == nil, "%+v is given up without an auditor: %v", ranges, err)
 		}
-		listed := s.missing(session.c)
+		listed := s.missing(session.c.Metadata)
 		accepted := slices.DeleteFunc(slices.Clone(listed), func(m MissingRange) bool { return !m.Accepted })
 		for _, b := range s.live(unreadable) {
 			s.expect(b.isAmong(listed) && b.isAmong(accepted) == (b.replicas[0].Key == named), "%v; %s is accepted: %+v", b, named, listed)

@@ -14,7 +14,6 @@ import (
 	"nova/core/plan"
 	"nova/core/serve"
 	"nova/core/transcript"
-	"nova/prod/budget"
 	"nova/prod/driver"
 	"nova/prod/star/readahead"
 	"nova/prod/star/scattered"
@@ -43,33 +42,24 @@ type Session struct {
 }
 
 // NewSession makes a session.
-func (c *Cluster) NewSession(tally *Tally) (*Session, error) { return c.newSession(tally, c.now) }
+func (c *Cluster) NewSession(tally *Tally) (*Session, error) { return c.newSession(tally, c.Now) }
 
 func (c *Cluster) newSession(tally *Tally, now func() core.Ms) (*Session, error) {
 	if err := c.CheckHome(); err != nil {
 		return nil, err
 	}
-	s := &Session{c: c, now: now, clock: newClockGuard(c), sinks: &sinks{got: map[int][]byte{}}}
+	s := &Session{c: c, now: now, clock: newClockGuard(c.Buckets), sinks: &sinks{got: map[int][]byte{}}}
 	s.life, s.end = context.WithCancel(context.Background())
-	memory := cmp.Or(c.Memory, &Memory{}) // OpenMetastore sets none.
+	memory := c.Memory
 	cache := readahead.NewCache(memory.ReadCache, time.Duration(c.Dials.FooterLife)*time.Millisecond)
 	s.reader = &readahead.Reader{Memory: memory.Reads, Cache: cache, Plan: s.planRead, Fetch: s.fetchExtents}
 	var err error
-	if s.host, err = c.newHost("session", tally, c.Log, func(o *driver.Options) {
-		o.Sinks, o.Stores, o.Widths.Fetches = s.sinks, cache.Stores(o.Stores), readConnections(memory)
-		o.Now, o.FetchWaits = now, memory.meters.Of(budget.StoreConnections)
-		o.Widths.Gets = 2 // When etcd is slow, more reads share a request.
-		if !c.s3.About().Networked {
-			o.Files = c.objects
-		}
-		if c.gate != nil {
-			o.Interceptor = c.gate.ForStar()
-		}
-	}); err != nil {
+	s.host, err = c.ReaderHost(ReaderParts{Sinks: s.sinks, Stores: cache.Stores(c.objects), Fetches: readConnections(memory), Now: now}, tally)
+	if err != nil {
 		return nil, fmt.Errorf("make a session: %w", err)
 	}
 	s.host.env.Dials.FootersAbreast = readahead.Width // serve.Fetch takes its width from this dial.
-	s.scattered = &scattered.Streams{Life: s.life, Dials: &s.host.env.Dials, Now: c.now, Rows: s, Plan: s.planRead, Log: c.Log}
+	s.scattered = &scattered.Streams{Life: s.life, Dials: &s.host.env.Dials, Now: c.Now, Rows: s, Plan: s.planRead, Log: c.Log}
 	return s, nil
 }
 

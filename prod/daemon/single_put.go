@@ -19,7 +19,7 @@ func UseSinglePuts(d *core.Dials) error {
 
 // avoidUploads turns to single PUTs if that is all that a store's refusal asks for, and returns any
 // other error as it is. No machine may have begun: they plan their parts by the dials.
-func (c *Cluster) avoidUploads(refusal error) error {
+func (c *Buckets) avoidUploads(refusal error) error {
 	if !errors.Is(refusal, store.ErrUploads) {
 		return refusal
 	}

@@ -10,7 +10,6 @@ import (
 	"nova/core/format"
 	"nova/core/serve"
 	"nova/core/transcript"
-	"nova/prod/meta"
 	"nova/prod/pressure"
 )
 
@@ -20,18 +19,14 @@ func (c *Cluster) Space() (_ core.Space, full bool) { return c.pressure.Space(),
 
 // watchSpace samples etcd's size, and the memory of an embedded one, until the cluster is closed.
 func (c *Cluster) watchSpace(quota int64, heap func() int64) {
-	var source pressure.Source
-	if meta, ok := c.meta.(meta.MeasuredDatabase); ok {
-		source = meta.Space
-	}
-	c.background.Go(func() { c.pressure.Run(c.life, source, quota, c.Log) })
+	c.background.Go(func() { c.pressure.Run(c.life, c.meta.Space, quota, c.Log) })
 	if c.embedsMetastore {
 		c.background.Go(func() { c.pressure.CountSpanRows(c.life, c.meta) })
 		if heap != nil {
 			c.background.Go(func() { c.pressure.WatchHeap(c.life, heap, c.Log) })
 		}
 	}
-	if disk, ok := c.s3.Backend().(reservingBackend); ok {
+	if disk := c.s3.Backend(); disk != nil {
 		c.background.Go(func() { c.followRewrites(disk) })
 	}
 }

@@ -82,31 +82,24 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 		cfg.Batch.Buffered = c.Memory.Batches
 	}
 	s.recent = ingest.NewRecent(cfg.ID, c.Memory.Recent)
-	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, c.now, s.recent, s.giveRequest)
+	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, c.Now, s.recent, s.giveRequest)
 	s.batch.CountWaits(c.Memory.meters.Of(budget.Slots))
 	s.batch.StoreLatency, s.batch.LargeChunk = c.s3.UnloadedLatency, plan.LargeChunk(&c.Dials)
 	s.batch.SlowDownWhile(func() bool { return c.s3.Disk().IsTight() })
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
 	var err error
-	s.host, err = c.newHostWithTTL(c.starLease(), cfg.ID, cfg.Tally, log, func(o *driver.Options) {
-		o.Blobs, o.Joins = s.batch.Blobs(), serve.IsExpiry
-		if c.gate != nil {
-			o.Interceptor = c.gate.ForStar()
-		}
-	})
+	s.host, err = c.StarHost(cfg.ID, c.starLease(), s.batch.Blobs(), cfg.Tally, log)
 	if err != nil {
 		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
 	}
 	s.host.env.Dials.KeptStreams = int(int64(c.Dials.KeptStreams) * c.Memory.Process / ProcessMemory)
 	s.queue, s.tails = s.host.driver.QueueNamed(serve.Queue), tails.NewGatherer()
 	c.running.add(s.ctx, "star "+cfg.ID)
-	if c.gate != nil {
-		if backup.IsReplaceable(cfg.ID) {
-			c.gate.ShortenLease()
-		}
-		c.gate.BeginTerm()
-		c.gate.BoundFlushes(cfg.Batch.PerSecond)
+	if backup.IsReplaceable(cfg.ID) {
+		c.Gate.ShortenLease()
 	}
+	c.Gate.BeginTerm()
+	c.Gate.BoundFlushes(cfg.Batch.PerSecond)
 	c.peers.AddOwn(cfg.ID)
 	go s.tails.Run(s.ctx, s.sendTails)
 	s.polls.Go(func() { s.keepRegistered(time.Duration(min(c.Dials.SessionTTL, starTTL)) * time.Millisecond / 3) })
@@ -121,9 +114,9 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 				s.notices.Store(new(notices))
 			}
 			epoch, stores := m.Chain()
-			if s.replicas.note(epoch, stores); epoch != announced && c.gate != nil {
+			if s.replicas.note(epoch, stores); epoch != announced {
 				announced = epoch
-				c.gate.AnnounceLease(cfg.ID, epoch)
+				c.Gate.AnnounceLease(cfg.ID, epoch)
 			}
 			return done
 		})

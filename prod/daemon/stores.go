@@ -20,7 +20,7 @@ import (
 
 // openStores opens every bucket of the cluster. A store that answers wrongly keeps the process
 // from starting. One that does not answer does not: it counts as down until it has answered.
-func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
+func (c *Buckets) openStores(ctx context.Context, from *Config) (err error) {
 	if err := from.checkClasses(); err != nil {
 		return err
 	}
@@ -74,12 +74,13 @@ func (c *Cluster) openStores(ctx context.Context, from *Config) (err error) {
 		if err != nil {
 			return err
 		}
-		if errs[i] != nil {
-			a := &lateStore{ObjectStore: o, reached: new(atomic.Bool)}
-			c.background.Go(func() { c.awaitStore(a, s, errs[i]) })
-			o = a
+		b := Bucket{Store: s, Route: o, Uncached: s, IsLate: errs[i] != nil}
+		if b.IsLate {
+			reached := new(atomic.Bool)
+			b.Route, b.Uncached = &lateStore{o, reached}, &lateStore{s, reached}
+			c.background.Go(func() { c.awaitStore(reached, s, errs[i]) })
 		}
-		c.objects[s.Name()] = o
+		c.byName[s.Name()], c.objects[s.Name()] = b, b.Route
 	}
 	return nil
 }
@@ -109,7 +110,7 @@ func (c *Config) checkClasses() error {
 }
 
 // checkStores refuses stores that etcd does not count among the cluster's.
-func (c *Cluster) checkStores(ctx context.Context, stores []*store.Store) error {
+func (c *Buckets) checkStores(ctx context.Context, stores []*store.Store) error {
 	if c.identity.ID == "" {
 		return noClusterError(ctx, stores)
 	}
@@ -137,7 +138,7 @@ func noClusterError(ctx context.Context, stores []*store.Store) error {
 var errNoCluster = remedy.MakeCluster.Errorf("the metastore holds no cluster")
 
 // strangerError says that a bucket is none of the cluster's, and whose it is.
-func (c *Cluster) strangerError(ctx context.Context, s *store.Store) error {
+func (c *Buckets) strangerError(ctx context.Context, s *store.Store) error {
 	others, _ := s.Clusters(ctx) // if it does not answer, the bucket is refused all the same
 	others = slices.DeleteFunc(others, func(o format.Cluster) bool { return o == c.identity.Cluster })
 	if len(others) == 0 {
@@ -147,7 +148,7 @@ func (c *Cluster) strangerError(ctx context.Context, s *store.Store) error {
 }
 
 // admitStore asks a store whose it is, whether it is a copy, and what it can do.
-func (c *Cluster) admitStore(ctx context.Context, s *store.Store) error {
+func (c *Buckets) admitStore(ctx context.Context, s *store.Store) error {
 	within := max(admitWithin, admitRequests*c.s3.Latency())
 	asking, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -195,9 +196,6 @@ type lateStore struct {
 
 var errNotReached = errors.New("the store has not been reached since the start of the process")
 
-// BehindCaches is the store itself.
-func (a *lateStore) BehindCaches() driver.ObjectStore { return a.ObjectStore }
-
 // Do performs one operation; see driver.ObjectStore.
 func (a *lateStore) Do(ctx context.Context, op core.Op, body *driver.Body) (core.Reply, error) {
 	if !a.reached.Load() {
@@ -227,7 +225,7 @@ func (a *lateStore) Open(ctx context.Context, key string, off, n int64) (io.Read
 }
 
 // awaitStore tries to admit a store until it is here, or the cluster is closed.
-func (c *Cluster) awaitStore(a *lateStore, s *store.Store, why error) {
+func (c *Buckets) awaitStore(reached *atomic.Bool, s *store.Store, why error) {
 	log := c.Log.With("store", string(s.Name()))
 	log.Warn("a store does not answer: the process starts without it", "err", why)
 	for said := false; ; {
@@ -239,7 +237,7 @@ func (c *Cluster) awaitStore(a *lateStore, s *store.Store, why error) {
 		err := c.admitStore(c.life, s)
 		switch {
 		case err == nil:
-			a.reached.Store(true)
+			reached.Store(true)
 			log.Info("the store that was away at the start is here")
 			return
 		case isUnfit(err) && !said:
@@ -250,7 +248,7 @@ func (c *Cluster) awaitStore(a *lateStore, s *store.Store, why error) {
 }
 
 // checkAllNamed is for whoever judges the buckets: one that is not open would look empty.
-func (c *Cluster) checkAllNamed() error {
+func (c *Buckets) checkAllNamed() error {
 	for _, store := range c.identity.Stores {
 		if c.objects[store] == nil && !c.isRetired(store) {
 			return fmt.Errorf("the cluster also has the bucket %s: name it with --standard-bucket or --express-bucket, or retire it if it is gone", store)
@@ -260,7 +258,7 @@ func (c *Cluster) checkAllNamed() error {
 }
 
 // storeNames is the cluster's stores, in order.
-func (c *Cluster) storeNames() []core.Store {
+func (c *Buckets) storeNames() []core.Store {
 	all := make([]core.Store, 0, len(c.objects))
 	for name := range c.objects {
 		all = append(all, name)

@@ -29,7 +29,7 @@ func testStragglersAreRemoved(t *testing.T) {
 	stores.AllowDamage()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	h, err := c.newHost("writer", &Tally{}, c.Log, nil)
+	h, err := c.HelperHost("writer", c.Log, c.objects)
 	if err != nil {
 		t.Fatal(err)
 	}

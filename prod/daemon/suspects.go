@@ -66,7 +66,7 @@ func (s *Session) suspectReplicas(replicas []core.Obj) {
 }
 
 // storesOf returns the stores of some replicas, but for those that are retired.
-func (c *Cluster) storesOf(replicas []core.Obj) (stores []core.Store) {
+func (c *Base) storesOf(replicas []core.Obj) (stores []core.Store) {
 	for _, r := range replicas {
 		if !c.isRetired(r.Store) {
 			stores = append(stores, r.Store)
@@ -92,7 +92,7 @@ func (s *Session) followUp(name string, rows func() (from, end string), check fu
 		defer cancel()
 		from, end := rows()
 		if n, err := s.c.Count(ctx, from, end); err == nil && n < mostDamageRows {
-			_ = s.c.runUnrecorded(ctx, s.host, func(t core.Turn) bool { return check(t) != core.Working }) // The next reader reports it again.
+			_ = s.host.Run(ctx, func(t core.Turn) bool { return check(t) != core.Working }) // The next reader reports it again.
 		}
 	}()
 }

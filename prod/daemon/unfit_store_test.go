@@ -61,7 +61,7 @@ func testRefusedDeletesShowInTheMetrics(t *testing.T) {
 		stores.S3Handler.ServeHTTP(w, r)
 	}))
 	c, tally := opened(t, config), &Tally{}
-	writer, err := c.newHost("writer", &Tally{}, c.Log, nil)
+	writer, err := c.HelperHost("writer", c.Log, c.objects)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,25 +13,19 @@ import (
 // cluster is closed. Metrics calls it too; only the first call counts.
 func (c *Cluster) ReportUsage() {
 	c.usageOnce.Do(func() {
-		meta, ok := c.meta.(usage.Metastore)
-		if !ok { // Only another program can give such a database.
-			c.Log.Warn("the metastore lacks the method History of exec.MeasuredDatabase, so this process reports no usage and checks no peers")
-		}
-		if !ok || c.s3 == nil || c.looks {
+		if c.looks {
 			return
 		}
-		session, err := c.checkedMeta().Session(c.Dials.SessionTTL, slog.New(slog.DiscardHandler))
+		session, err := c.checked.Session(c.Dials.SessionTTL, slog.New(slog.DiscardHandler))
 		if err != nil {
 			c.Log.Warn("this process does not report its usage", "err", err)
 			return
 		}
-		c.usage = &usage.Monitor{Meta: meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Observed, Requests: c.s3.Requests, Stores: c.s3, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
+		c.usage = &usage.Monitor{Meta: c.meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Observed, Requests: c.s3.Requests, Stores: c.s3, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
 		c.usage.Reader, c.usage.BackupOvertaken = c, c.auditing.backupOvertaken.Load
 		c.usage.Versioned, c.usage.MetastoreDisk = c.versionedStores, c.pressure.MetastoreDisk
 		c.usage.MostWaitingRows = c.pressure.MostWaitingRows
-		if c.Memory != nil {
-			c.usage.Waits = c.Memory.meters
-		}
+		c.usage.Waits = c.Memory.meters
 		every := max(3*time.Duration(c.Dials.PollEvery)*time.Millisecond, time.Second)
 		c.background.Go(func() {
 			c.usage.Run(c.life, session, processName("process"), every, c.Log)

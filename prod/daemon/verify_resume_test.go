@@ -17,19 +17,19 @@ import (
 
 // countedStore counts the requests to a store.
 type countedStore struct {
-	driver.ObjectStore
+	vastObjectStore
 	requests *atomic.Int64
 }
 
 func (s countedStore) Do(ctx context.Context, op core.Op, body *driver.Body) (core.Reply, error) {
 	s.requests.Add(1)
-	return s.ObjectStore.Do(ctx, op, body)
+	return s.vastObjectStore.Do(ctx, op, body)
 }
 
 // counted returns a check of the vast cluster that judges each part alone.
 func (v *vast) counted() (*verify.Cluster, *atomic.Int64) {
-	check, requests := v.cluster().verifier(), new(atomic.Int64)
-	check.Together, check.Objects[vastStore] = 1, countedStore{check.Objects[vastStore], requests}
+	check, requests := v.cluster(), new(atomic.Int64)
+	check.Together, check.Objects[vastStore] = 1, countedStore{vastObjectStore{v: v}, requests}
 	return check, requests
 }
 

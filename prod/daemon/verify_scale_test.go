@@ -23,7 +23,9 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/verify"
 	"nova/prod/driver"
 	"nova/prod/meta/etcd"
 )
@@ -178,7 +180,7 @@ func (m vastMeta) Get(_ context.Context, key string, opts ...clientv3.OpOption) 
 
 // vastObjectStore is its store: it only lists and reads.
 type vastObjectStore struct {
-	driver.ObjectStore
+	memstores.Lone
 	v *vast
 }
 
@@ -230,8 +232,11 @@ func (v *vast) tailOf(key string) (string, bool) {
 	return t, err == nil
 }
 
-func (v *vast) cluster() *Cluster {
-	c := &Cluster{Dials: core.SpecDials(), meta: etcd.Database{Client: &clientv3.Client{KV: vastMeta{v: v}}}, objects: map[core.Store]driver.ObjectStore{vastStore: vastObjectStore{v: v}}}
+func (v *vast) cluster() *verify.Cluster {
+	c := &verify.Cluster{
+		Dials: core.SpecDials(), Meta: etcd.Database{Client: &clientv3.Client{KV: vastMeta{v: v}}}, Now: WallClock,
+		Objects: map[core.Store]verify.Bucket{vastStore: vastObjectStore{v: v}},
+	}
 	c.Dials.Shards = 1
 	c.Stores.ByClass = [core.Classes][]core.Store{{vastStore}, {vastStore}}
 	return c
@@ -292,7 +297,6 @@ func TestVerifyOfManyKeys(t *testing.T) {
 // where something is wrong, and bytes are read.
 func TestVerifyPartByPart(t *testing.T) {
 	v := newVast(40)
-	c := v.cluster()
 	v.missing = vastObject(9, 30)
 	slot := v.objects[0].key
 	v.objects[0].key = func(i int) string { // the last slot stands elsewhere: in a chain of which nothing is recorded
@@ -303,7 +307,7 @@ func TestVerifyPartByPart(t *testing.T) {
 	}
 	var whole Verdict
 	for _, batch := range []int64{1 << 40, 1, 100_000} {
-		parts := c.verifier()
+		parts := v.cluster()
 		parts.Together = batch
 		got, err := parts.Verify(t.Context(), VerifyOptions{Again: time.Millisecond})
 		if err != nil {

@@ -13,7 +13,6 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
-	"nova/prod/meta"
 )
 
 // fillStream makes a stream of n records that are absorbed.
@@ -204,46 +203,4 @@ func testVerifyBesideWork(t *testing.T) {
 	if err := auditor.Close(ctx); err != nil {
 		t.Error(err)
 	}
-}
-
-// An auditor does not delete by a clock that is off (G11).
-//
-// Spec C7: A process's clock jumps ten years ahead for one pass. Nothing is trimmed or reaped
-// because of it.
-// Spec G11.
-func TestNothingIsDeletedByAClockThatIsOff(t *testing.T) {
-	under := &counted{}
-	ahead := core.Ms(0)
-	known := false
-	s := &guardedStore{ObjectStore: under, clockGuard: &clockGuard{skew: func() (core.Ms, bool) { return ahead, known }, allowed: 100}}
-	for _, c := range []struct {
-		ahead core.Ms
-		known bool
-		sent  bool
-	}{{0, false, false}, {5000, false, false}, {99, true, true}, {-99, true, true}, {101, true, false}, {-315_360_000_000, true, false}} {
-		ahead, known, under.deletes = c.ahead, c.known, 0
-		r, err := s.Delete(t.Context(), []string{"a", "b"})
-		switch {
-		case c.sent && (under.deletes != 2 || err != nil):
-			t.Errorf("a clock %d ms off: %d deletes were sent, %v", c.ahead, under.deletes, err)
-		case !c.sent && (under.deletes != 0 || err == nil || len(r) != 2 || r[1].Outcome != core.Refused):
-			t.Errorf("a clock %d ms off: %d deletes were sent, %v, %v", c.ahead, under.deletes, r, err)
-		}
-		meta := &countedMeta{}
-		reply, err := (&guardedMetastore{Metastore: meta, clockGuard: s.clockGuard}).Txn(t.Context(), nil)
-		if sent := meta.txns == 1; sent != c.sent || sent == (err != nil) || !sent && reply.Outcome != core.Refused {
-			t.Errorf("a clock %d ms off: %d transactions were sent, %v, %v", c.ahead, meta.txns, reply.Outcome, err)
-		}
-	}
-}
-
-// countedMeta counts the transactions that reach it.
-type countedMeta struct {
-	meta.Metastore
-	txns int
-}
-
-func (m *countedMeta) Txn(context.Context, []core.Write) (core.Reply, error) {
-	m.txns++
-	return core.Reply{}, nil
 }

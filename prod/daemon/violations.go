@@ -26,7 +26,7 @@ const mostRecorded = 20
 func violationsKey() string { return keys.Diary("verify.violations", 1) }
 
 // Violations reads the recorded violations.
-func (c *Cluster) Violations(ctx context.Context) (found Violations, err error) {
+func (c *Metadata) Violations(ctx context.Context) (found Violations, err error) {
 	row, err := c.row(ctx, violationsKey())
 	if err != nil || row.Rev == 0 {
 		return found, err
@@ -60,7 +60,7 @@ func (c *Cluster) recordViolations(ctx context.Context, v *Verdict, began int64)
 	if err := c.awaitFirstCheck(ctx); err != nil {
 		return err
 	}
-	h, err := c.newHost("verify", nil, c.Log, nil)
+	h, err := c.HelperHost("verify", c.Log, c.objects)
 	if err != nil {
 		return err
 	}
@@ -75,8 +75,8 @@ func (c *Cluster) recordViolations(ctx context.Context, v *Verdict, began int64)
 
 // violationsOf leaves out the missing bytes of streams that have rows of damage/records. Those have
 // their own alert, which ends as soon as the records are back or given up.
-func (c *Cluster) violationsOf(ctx context.Context, v *Verdict) (Violations, error) {
-	found := Violations{Count: v.Unlisted, Unwatched: v.Unwatched, Found: c.now()}
+func (c *Metadata) violationsOf(ctx context.Context, v *Verdict) (Violations, error) {
+	found := Violations{Count: v.Unlisted, Unwatched: v.Unwatched, Found: c.Now()}
 	damaged := map[uint64]int64{}
 	for _, b := range v.Breaches {
 		if id, _, notRef := keys.ParseRef(b.Key); notRef == nil && b.Law == law.Bytes {

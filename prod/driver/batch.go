@@ -187,7 +187,7 @@ func (b *deleteBatcher) send(batch []keyRequest) {
 		for i := range left {
 			keys[i] = left[i].key
 		}
-		replies, err := b.store.Delete(ctx, keys)
+		replies, err := b.checkAndDelete(ctx, keys)
 		open := left[:0]
 		for i, request := range left {
 			if i >= len(replies) || replies[i].Outcome == core.Unknown {
@@ -203,6 +203,15 @@ func (b *deleteBatcher) send(batch []keyRequest) {
 	})
 	b.logUnanswered(left, err)
 	answerAll(left, unknown)
+}
+
+func (b *deleteBatcher) checkAndDelete(ctx context.Context, keys []string) ([]core.Reply, error) {
+	for _, check := range b.driver.options.DeleteChecks {
+		if err := check(ctx, b.name, keys); err != nil {
+			return slices.Repeat([]core.Reply{{Outcome: core.Refused}}, len(keys)), err
+		}
+	}
+	return b.store.Delete(ctx, keys)
 }
 
 // logUnanswered counts the keys of one request as one failure of the store: many objects that cannot be deleted are

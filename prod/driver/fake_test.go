@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/prod/meta"
 )
 
 // fakeMeta is a metastore in memory.
@@ -283,4 +284,8 @@ func sortedSizes(batches [][]string) []int {
 	}
 	sort.Ints(n)
 	return n
+}
+
+func (m *fakeMeta) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	return meta.ScanInTurn(ctx, m, scans)
 }

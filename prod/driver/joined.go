@@ -9,7 +9,6 @@ import (
 	"nova/core"
 	"nova/internal/retry"
 	"nova/internal/sizes"
-	"nova/prod/meta"
 )
 
 const (
@@ -151,7 +150,7 @@ func (j *joiner) sendScans(batch []waitingOp) {
 	}
 	var replies []core.Reply
 	err := d.tryUntilDone(j.ctx, nil, d.metastoreTimeout(), func(ctx context.Context) (_ bool, err error) {
-		replies, err = meta.ScanMany(ctx, d.options.JoinedScans, scans)
+		replies, err = d.options.Meta.ScanMany(ctx, scans)
 		return err == nil, err
 	})
 	if err != nil {

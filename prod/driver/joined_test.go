@@ -50,7 +50,7 @@ func (m *strictMeta) ScanMany(ctx context.Context, scans []core.Op) ([]core.Repl
 	m.counting.Lock()
 	defer m.counting.Unlock()
 	m.scans++
-	return meta.ScanMany(ctx, m.fakeMeta, scans)
+	return meta.ScanInTurn(ctx, m.fakeMeta, scans)
 }
 
 // runJoined sends operations at once, and drops their machine after a time.

@@ -28,6 +28,8 @@ type Options struct {
 	ScanAt func(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error)
 	// Interceptor sees every operation and its reply; nil is none.
 	Interceptor Interceptor
+	// DeleteChecks run in order before each request that deletes. The first error refuses all its keys.
+	DeleteChecks []DeleteCheck
 	// Retired reports whether an operator has retired a store, which need not be among Stores. Its
 	// operations get core.RetiredReply. It must not block; nil: none is.
 	Retired func(core.Store) bool
@@ -67,8 +69,6 @@ type Options struct {
 	// Rewrites selects the effects of rewrites. Their transactions share requests too, and so do their scans
 	// while there is no Pause. nil selects none.
 	Rewrites func(core.Path) bool
-	// JoinedScans takes their scans in place of Meta, whose wrappers may hide a MultiScanner.
-	JoinedScans meta.Metastore
 	// JoinedDelay is how long one of their transactions waits before it joins others; nil is no wait.
 	// It holds no place among the requests in flight meanwhile. See WasDelayed.
 	JoinedDelay func([]core.Write) time.Duration
@@ -96,6 +96,9 @@ type Options struct {
 	// Incidents tells outages once for all drivers that share it; nil is one of the driver's own.
 	Incidents *Incidents
 }
+
+// DeleteCheck says why some keys must not be deleted from a store now, or nil.
+type DeleteCheck func(ctx context.Context, store core.Store, keys []string) error
 
 // Widths bounds the requests in flight, by kind. A zero field takes its default.
 type Widths struct {
@@ -141,9 +144,6 @@ func (o *Options) checkAndFillDefaults() error {
 	}
 	if o.Retired == nil {
 		o.Retired = func(core.Store) bool { return false }
-	}
-	if o.JoinedScans == nil {
-		o.JoinedScans = o.Meta
 	}
 	if o.Tries <= 0 {
 		o.Tries = 4

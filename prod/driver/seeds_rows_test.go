@@ -13,6 +13,7 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/steptest"
+	"nova/prod/meta"
 )
 
 // Machines send reads and transactions that share requests, while the metastore fails, a guard withholds some, and
@@ -227,4 +228,8 @@ func (s *rowSeed) judge(op core.Op, r core.Reply, began time.Time) {
 	if !isTrue {
 		s.Errorf("%s gets %+v", op, r)
 	}
+}
+
+func (s *rowSeed) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	return meta.ScanInTurn(ctx, s, scans)
 }

@@ -163,3 +163,7 @@ func (b *bucket) holds(text string) bool {
 	defer b.mu.Unlock()
 	return slices.ContainsFunc(slices.Collect(maps.Values(b.objects)), func(o string) bool { return strings.Contains(o, text) })
 }
+
+func (e *etcd) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	return meta.ScanInTurn(ctx, e, scans)
+}

@@ -3,7 +3,7 @@
 //
 //	gate.go      admits operations, and holds replies until the change log has them
 //	flush.go     writes the change log
-//	mirror.go    spares the flushes of a busy process their scans
+//	changes.go   spares the flushes of a busy process their scans
 //	check.go     compares etcd with the buckets
 //	term.go      makes etcd, and no copy of it, the writer of the change log
 //	handover.go  lets a flush count only while no copy has taken over
@@ -106,7 +106,7 @@ func Open(ctx context.Context, c Config) (*Gate, error) {
 		asks: map[core.Store]chan struct{}{}, answered: map[core.Store]given{}, machines: map[*context.CancelCauseFunc]struct{}{}}
 	g.lease.Span, g.chains = backup.UsualLease(&c.Env.Dials), map[string][2]uint64{}
 	var err error
-	if g.driver, err = g.newDriver(false, g.mirrorChanges); err != nil {
+	if g.driver, err = g.newDriver(false, g.cacheChanges); err != nil {
 		return nil, err
 	}
 	if g.checker, err = g.newDriver(true, nil); err != nil {
@@ -134,7 +134,7 @@ func Open(ctx context.Context, c Config) (*Gate, error) {
 
 // newDriver returns a driver whose session never takes a lease. change may adjust its options.
 func (g *Gate) newDriver(forChecks bool, change func(*driver.Options)) (*driver.Driver, error) {
-	s, err := g.newSession(g.Env.Dials.SessionTTL, g.Log)
+	s, err := g.NewSession(g.Env.Dials.SessionTTL, g.Log)
 	if err != nil {
 		return nil, err
 	}

@@ -148,3 +148,7 @@ func (b remoteBucket) Do(ctx context.Context, op core.Op, body *driver.Body) (co
 	}
 	return reply, nil
 }
+
+func (l *link) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	return meta.ScanInTurn(ctx, l, scans)
+}

@@ -70,7 +70,7 @@ type database struct {
 }
 
 func (d database) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {
-	return d.gate.newSession(ttl, log)
+	return d.gate.NewSession(ttl, log)
 }
 
 func (d database) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
@@ -90,7 +90,8 @@ type Session struct {
 	current   atomic.Pointer[meta.Session]
 }
 
-func (g *Gate) newSession(ttl core.Ms, log *slog.Logger) (*Session, error) {
+// NewSession is Database().Session with the concrete type.
+func (g *Gate) NewSession(ttl core.Ms, log *slog.Logger) (*Session, error) {
 	s := &Session{gate: g, ttl: ttl, log: log}
 	return s, s.begin()
 }
@@ -177,13 +178,13 @@ func (s *Session) Scan(ctx context.Context, from, end string, limit int) (core.R
 	return page, err
 }
 
-// ScanMany implements meta.MultiScanner.
+// ScanMany implements meta.Metastore.
 func (s *Session) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
 	ctx, err := s.admit(ctx, false)
 	if err != nil {
 		return nil, err
 	}
-	return meta.ScanMany(ctx, s.inner(), scans)
+	return s.inner().ScanMany(ctx, scans)
 }
 
 // Txn implements meta.Metastore.

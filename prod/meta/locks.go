@@ -25,7 +25,12 @@ const (
 // ErrLockLost says that another process has the lock.
 var ErrLockLost = fmt.Errorf("this server was stalled or cut off for over %v, and another has taken its name: start it again", lockTTL)
 
-// Lock is held until Release. If its lease runs out, it is taken again, or lost.
+// Lock lets servers that share a metastore take turns, or gives one its number. It is held until Release. If its lease
+// runs out, it is taken again, or lost.
+//
+// A lock is a leased row above backup.EndKey. So it is in no backup, and a restore takes a metastore
+// with nothing else for empty. A lock can run out while its holder lives, so no record's safety
+// depends on one: restores and stars exclude each other by their own rows.
 type Lock struct {
 	session     Session
 	key, holder string

@@ -1,3 +1,6 @@
+// Package meta is the contract of a metastore, and what is built on it alone: scans, locks and kept revisions.
+//
+// The folders below implement Database: etcd, postgres and pebble. Package conformance tests each against the contract.
 package meta
 
 import (
@@ -8,7 +11,7 @@ import (
 	"nova/core"
 )
 
-// Metastore is what the driver needs of etcd; prod/meta/etcd implements it. Every
+// Metastore is what the driver needs of a metastore. Every
 // method answers with an outcome. The error is only for logs: it says why an
 // outcome is not OK. The methods are called from many goroutines, do not retry,
 // and give up when ctx ends (Unknown).
@@ -17,6 +20,8 @@ type Metastore interface {
 	Get(ctx context.Context, keys []string) ([]core.Reply, error)
 	// Scan reads at most limit rows of [from, end), ascending.
 	Scan(ctx context.Context, from, end string, limit int) (core.Reply, error)
+	// ScanMany performs at most core.TxnOps scans. It returns one reply for each, or an error.
+	ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error)
 	// Txn applies a transaction.
 	Txn(ctx context.Context, ws []core.Write) (core.Reply, error)
 }
@@ -33,8 +38,7 @@ type Session interface {
 	Close(ctx context.Context) error
 }
 
-// Database holds the rows of one cluster: etcd in production, a model of it in a
-// simulated cluster.
+// Database holds the rows of one cluster. It is all that a process needs of its metastore.
 type Database interface {
 	// Session begins a session whose rows outlive its process by ttl. No request is sent.
 	Session(ttl core.Ms, log *slog.Logger) (Session, error)
@@ -44,16 +48,6 @@ type Database interface {
 	Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error)
 	// Count counts the rows of [from, end).
 	Count(ctx context.Context, from, end string) (int64, error)
-}
-
-// ErrNoDatabase is wrapped by the error of a request if the server says that the cluster's tables do not
-// exist. Unlike an outage, that ends a running process.
-var ErrNoDatabase = errors.New("the schema holds no cluster")
-
-// MeasuredDatabase is all that a server needs of its metastore. Every adapter asserts it. On a mere
-// Database, a process neither holds appends back before it is full, nor reports to nova status.
-type MeasuredDatabase interface {
-	Database
 	// Space says how full the member is that answers, and whether it refuses puts. Quota 0: it reports none.
 	Space(ctx context.Context) (member uint64, space core.Space, alarm bool, err error)
 	// Follow calls changed with all writes to [from, end) after a revision: in order, and those of one
@@ -61,19 +55,16 @@ type MeasuredDatabase interface {
 	Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row))
 	// History returns the revisions that can be read. knownOldest is the last result, or 0.
 	History(ctx context.Context, knownOldest int64) (oldest, newest int64, err error)
+	// Health asks each member how it fares, for nova status. The error says that none answers.
+	Health(ctx context.Context) ([]Member, error)
 }
 
-// MultiScanner is a Metastore that can read several ranges in one request.
-type MultiScanner interface {
-	// ScanMany performs at most core.TxnOps scans. It returns one reply for each, or an error.
-	ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error)
-}
+// ErrNoDatabase is wrapped by the error of a request if the server says that the cluster's tables do not
+// exist. Unlike an outage, that ends a running process.
+var ErrNoDatabase = errors.New("the schema holds no cluster")
 
-// ScanMany performs scans in one request if the metastore can, and otherwise in turn.
-func ScanMany(ctx context.Context, m Metastore, scans []core.Op) ([]core.Reply, error) {
-	if many, ok := m.(MultiScanner); ok {
-		return many.ScanMany(ctx, scans)
-	}
+// ScanInTurn is Metastore.ScanMany for one that gains nothing by reading several ranges in one request.
+func ScanInTurn(ctx context.Context, m Metastore, scans []core.Op) ([]core.Reply, error) {
 	replies := make([]core.Reply, len(scans))
 	for i := range scans {
 		reply, err := m.Scan(ctx, scans[i].Key, scans[i].End, int(scans[i].Num))
@@ -85,7 +76,31 @@ func ScanMany(ctx context.Context, m Metastore, scans []core.Op) ([]core.Reply, 
 	return replies, nil
 }
 
-// Member is one member of etcd, by its own account.
+// Abandon ends a session as a crash would: its rows stay until the lease runs out.
+func Abandon(s Session) {
+	gone, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = s.Close(gone) // Its only failure is that the lease was not revoked.
+}
+
+// Unmeasured completes a Database whose rows no server uses, such as the temporary ones of a dry run.
+type Unmeasured struct{}
+
+// Space reports an unknown size.
+func (Unmeasured) Space(context.Context) (member uint64, space core.Space, alarm bool, err error) {
+	return 0, core.Space{}, false, nil
+}
+
+// Follow cannot go on.
+func (Unmeasured) Follow(context.Context, int64, string, string, func([]core.Row)) {}
+
+// History knows no revision.
+func (Unmeasured) History(context.Context, int64) (oldest, newest int64, err error) { return 0, 0, nil }
+
+// Health names no member.
+func (Unmeasured) Health(context.Context) ([]Member, error) { return nil, nil }
+
+// Member is one member of etcd, the primary of PostgreSQL, or Pebble, by its own account.
 type Member struct {
 	Name    string   `json:"name"`
 	Address string   `json:"address"` // at which it answered, or should have

@@ -1,5 +1,3 @@
-// Package meta decides which old revisions of the embedded metastore stay readable. That store keeps only
-// those that a reader has been told of. The package is pure, so that seeds run it too.
 package meta
 
 import (
@@ -18,7 +16,8 @@ const (
 	beforeFirstPage = time.Hour
 )
 
-// KeptRevisions is the set of the revisions that are kept. It is not safe for concurrent use.
+// KeptRevisions decides which old revisions of the embedded metastore stay readable: only those that a reader has been
+// told of. It does no I/O, so that seeds run it too. It is not safe for concurrent use.
 type KeptRevisions struct {
 	history time.Duration
 	holds   map[int64]hold

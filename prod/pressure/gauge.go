@@ -18,7 +18,7 @@ import (
 	"nova/prod/meta"
 )
 
-// Source is meta.MeasuredDatabase.Space.
+// Source is meta.Database.Space.
 type Source func(context.Context) (member uint64, space core.Space, alarm bool, err error)
 
 // DefaultQuota is that of etcd.
@@ -59,15 +59,12 @@ type Gauge struct {
 	endRoom        context.CancelFunc // nil once it is scheduled
 }
 
-// Run samples until ctx ends. Quota counts where the source reports none; source may be nil.
+// Run samples until ctx ends. Quota counts where the source reports none.
 func (g *Gauge) Run(ctx context.Context, source Source, quota int64, log *slog.Logger) {
 	quota = cmp.Or(quota, DefaultQuota)
 	g.mu.Lock()
 	g.space = core.Space{Quota: quota} // until the first sample
 	g.mu.Unlock()
-	if source == nil {
-		return
-	}
 	members := members{}
 	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()

@@ -235,7 +235,8 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error 
 	opened, ended := make(chan *daemon.Cluster), make(chan error, 1)
 	server.Log, server.Unready = quiet, func(string) {}
 	server.Connect = func(context.Context) (Connection, error) {
-		return Connection{Config: p.config(m, b), Copied: m.place == "moved", Receipt: m.receipt, Close: func() {}}, nil
+		place := processDatabase{m.stores.Meta, p, m}
+		return Connection{Config: p.config(m, b), Place: place, Copied: m.place == "moved", Receipt: m.receipt, Close: func() {}}, nil
 	}
 	ctx, cancel := context.WithTimeout(p.Context(), 30*time.Minute)
 	p.Cleanup(cancel)

@@ -166,7 +166,7 @@ func (s *startSeed) generations() []string {
 
 func (s *startSeed) connect(context.Context) (c Connection, err error) {
 	s.Locked(func() { s.Apply(core.Txn(core.DelRange(backup.EndKey+"lock/", backup.EndKey+"lock0"))) }) // A table's leases never end.
-	c = Connection{Config: s.config, Copied: s.place == "moved", Close: func() {}}
+	c = Connection{Config: s.config, Place: s, Copied: s.place == "moved", Close: func() {}}
 	if s.obstacle == "a bad flag" && s.state != "empty" {
 		c.Check = func(context.Context, format.Membership) error { return errMisconfigured }
 	}

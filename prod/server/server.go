@@ -30,7 +30,7 @@ var errFailedRead = errors.New("a read of the metastore has failed")
 // serves it, and begins again if the metastore changes under it.
 type Server struct {
 	Restore, TakeOver bool // the flags
-	Shared            bool // the metastore is a Database, and not a directory
+	Shared            bool // the metastore is a database, and not a directory
 	// Options has the flags that say what to restore. Those that accept a loss hold only for a metastore that
 	// is empty when the process starts: they were given for that loss. The restore also ignores those with which a
 	// server has served before.
@@ -63,8 +63,10 @@ type Server struct {
 // Connection is a metastore and the buckets, for one attempt.
 type Connection struct {
 	daemon.Config
-	Name   string // of the metastore, for messages
-	Copied bool   // it is a directory that was copied while in use
+	Name string // of the metastore, for messages
+	// Place tells the database of a Shared server from its copies.
+	Place  Place
+	Copied bool // it is a directory that was copied while in use
 	// Receipt names the move of a directory's objects to a bucket; "": there was none.
 	Receipt string
 	// Check refuses flags or files that do not fit the cluster in the metastore; nil: all do.
@@ -74,8 +76,8 @@ type Connection struct {
 	Close   func()
 }
 
-// Database is a metastore that several servers share; see postgres.Database.
-type Database interface {
+// Place is what a metastore that several servers share knows of where it runs; see postgres.Database.
+type Place interface {
 	HasServed(context.Context) (bool, error)
 	HasMoved(context.Context) (bool, error)
 	IsKnownCopy(context.Context) (bool, error)
@@ -147,7 +149,7 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 		on.NoteConsent(ctx, s.Options.AcceptLoss)
 	}
 	if s.Shared { // A standby that is promoted under running servers serves the cluster from then on.
-		on.OnEachConnection(a.database().MarkPlace)
+		on.OnEachConnection(a.Place.MarkPlace)
 	}
 	if err = s.Serve(ctx, on); ctx.Err() != nil && on.IsSuperseded() { // Its successor absorbs what its stars could not.
 		err = nil

@@ -44,7 +44,7 @@ func (a *attempt) prepareInTurn(outer context.Context) (d start.Decision, err er
 	d, err = a.prepare(ctx)
 	switch {
 	case err == nil && a.Shared:
-		if err := a.database().MarkPlace(ctx); err != nil {
+		if err := a.Place.MarkPlace(ctx); err != nil {
 			a.Log.Warn("the database's place is not recorded, so the next start checks again whether it is a copy", "err", err)
 		}
 	case err == nil:
@@ -94,15 +94,13 @@ func (a *attempt) prepare(ctx context.Context) (d start.Decision, err error) {
 			}
 		case start.Wait, start.Refuse:
 			if d.Mark {
-				err = a.database().MarkCopy(ctx)
+				err = a.Place.MarkCopy(ctx)
 			}
 			return d, errors.Join(a.explain(d), err)
 		}
 	}
 	return d, err
 }
-
-func (a *attempt) database() Database { return a.Meta.(Database) } // See Server.Shared.
 
 func (a *attempt) init(ctx context.Context) (format.Membership, error) {
 	name := cmp.Or(a.cluster.Name, a.Buckets[core.Standard][0])
@@ -200,7 +198,7 @@ func (a *attempt) place(ctx context.Context) (start.Place, error) {
 	case !a.Shared:
 		return start.Original, nil
 	}
-	db := a.database()
+	db := a.Place
 	if served, err := db.HasServed(ctx); served || err != nil {
 		return start.Original, err
 	}
@@ -222,7 +220,7 @@ func (a *attempt) noteUse(ctx context.Context) error {
 	if !a.Shared || !a.mayBeCopy() {
 		return nil
 	}
-	used, err := a.database().IsInUse(ctx, max(time.Duration(a.Dials.SessionTTL)*time.Millisecond/2, 3*time.Second))
+	used, err := a.Place.IsInUse(ctx, max(time.Duration(a.Dials.SessionTTL)*time.Millisecond/2, 3*time.Second))
 	if used {
 		a.facts.Place = start.Original
 	}

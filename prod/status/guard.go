@@ -12,7 +12,7 @@ import (
 
 // Works reads how the duties of every auditor fare, and adds the name of its stream to each objection.
 func (o *Overview) Works(ctx context.Context) ([]daemon.Work, error) {
-	works, err := o.Cluster.Works(ctx)
+	works, err := o.Metadata.Works(ctx)
 	for _, w := range works {
 		for i := range w.Objections.First {
 			x := &w.Objections.First[i]

@@ -2,7 +2,6 @@ package status
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 
@@ -10,24 +9,10 @@ import (
 	"nova/prod/meta"
 )
 
-// Metastore is what an overview needs of etcd or PostgreSQL.
-type Metastore interface {
-	meta.Database
-	Health(ctx context.Context) ([]meta.Member, error)
-	History(ctx context.Context, known int64) (oldest, newest int64, err error)
-}
-
 const etcdName, postgresName, pebbleName = "etcd", "PostgreSQL", "Pebble"
 
-func (c *Config) metastore(ctx context.Context) (Metastore, error) {
-	if c.Postgres != nil {
-		return c.Postgres(ctx)
-	}
-	return c.Meta, nil
-}
-
 func (c *Config) metastoreName() string {
-	if c.Postgres != nil {
+	if c.IsPostgres {
 		return postgresName
 	}
 	return etcdName
@@ -78,7 +63,7 @@ func (s *Status) memberLine(m *meta.Member) string {
 
 // memberName introduces what a member reports.
 func (c *Config) memberName(m *meta.Member) string {
-	if c.Postgres != nil {
+	if c.IsPostgres {
 		return postgresName
 	}
 	return "etcd: member " + m.Name + " says"

@@ -13,14 +13,16 @@ import (
 	"nova/core"
 	"nova/internal/remedy"
 	"nova/prod/daemon"
-	"nova/prod/meta/etcd"
+	"nova/prod/meta"
 	"nova/prod/store"
 )
 
 // Config says where a cluster is.
 type Config struct {
-	Meta  etcd.Database
-	Dials core.Dials
+	// Meta returns the metastore. It is called for each look, and may connect then.
+	Meta       func(context.Context) (meta.Database, error)
+	IsPostgres bool // It chooses the words for the metastore.
+	Dials      core.Dials
 	// S3 is how the stores are reached. NoS3 says why they are not; then S3 counts for nothing.
 	// With ErrNotWanted a status leaves the stores out.
 	S3   store.Config
@@ -35,30 +37,24 @@ type Config struct {
 	Setup remedy.Setup
 	// Spell writes the commands that the advice names; may be nil.
 	Spell remedy.Speller
-	// Reword, unless nil, lets another program change the texts of problems.
-	Reword func(string) string
-	// Postgres, unless nil, replaces Meta. It is called for each look, and may connect then.
-	Postgres func(context.Context) (Metastore, error)
-}
-
-func (c *Config) reword(text string) string {
-	if c.Reword == nil {
-		return text
-	}
-	return c.Reword(text)
 }
 
 // problem is the text of an error, with its advice.
-func (c *Config) problem(err error) string { return c.reword(c.Spell.Error(err, c.Setup).Error()) }
+func (c *Config) problem(err error) string { return c.Spell.Error(err, c.Setup).Error() }
+
+// Connected is the Config.Meta of a metastore that is open already.
+func Connected(db meta.Database) func(context.Context) (meta.Database, error) {
+	return func(context.Context) (meta.Database, error) { return db, nil }
+}
 
 // ErrNotWanted is the reason why the stores are not asked, if nobody wants to know.
 var ErrNotWanted = errors.New("nobody wants to know")
 
 // Overview looks at one cluster. Many goroutines may use it.
 type Overview struct {
-	*daemon.Cluster
+	*daemon.Metadata
 	config   Config
-	meta     Metastore
+	meta     meta.Database
 	endpoint *store.Endpoint // nil: the stores are not reached
 	noStores error           // why
 	stores   map[core.Store]*store.Store
@@ -67,7 +63,7 @@ type Overview struct {
 // Open finds out which cluster it is. It needs etcd, and asks no store.
 func Open(ctx context.Context, c Config) (*Overview, error) {
 	quiet := slog.New(slog.DiscardHandler)
-	meta, err := c.metastore(ctx)
+	meta, err := c.Meta(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +72,7 @@ func Open(ctx context.Context, c Config) (*Overview, error) {
 		return nil, err
 	}
 	cl.Spell = c.Spell
-	o := &Overview{Cluster: cl, config: c, meta: meta, noStores: c.NoS3, stores: map[core.Store]*store.Store{}}
+	o := &Overview{Metadata: cl, config: c, meta: meta, noStores: c.NoS3, stores: map[core.Store]*store.Store{}}
 	if o.noStores != nil {
 		return o, nil
 	}
@@ -102,7 +98,7 @@ func (o *Overview) Close() {
 	if o.endpoint != nil {
 		o.endpoint.Close()
 	}
-	o.Cluster.Close()
+	o.Metadata.Close()
 }
 
 // Store is one store of the cluster, as it answers now.

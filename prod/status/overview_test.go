@@ -14,7 +14,6 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
 	"nova/prod/daemon"
-	"nova/prod/meta"
 )
 
 // bench is a cluster on stores in memory, and how it is looked at.
@@ -26,18 +25,11 @@ type bench struct {
 	stores  *memstores.Stores
 }
 
-// healthy is the metastore in memory as an overview needs it.
-type healthy struct{ *memstores.Database }
-
-func (healthy) Health(context.Context) ([]meta.Member, error) {
-	return []meta.Member{{Name: "model", Answers: true}}, nil
-}
-
 func newBench(t *testing.T) *bench {
 	t.Helper()
 	s := memstores.Start(t, memstores.ForLongWaits(daemon.DefaultDials()))
 	b := &bench{t: t, stores: s, config: Config{S3: s.S3, Buckets: s.Buckets, Dials: s.Dials}}
-	b.config.Postgres = func(context.Context) (Metastore, error) { return healthy{s.Meta}, nil }
+	b.config.Meta, b.config.IsPostgres = Connected(s.Meta), true
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)
 	t.Cleanup(cancel)
 	b.ctx = ctx
@@ -214,7 +206,6 @@ func testAPauseStopsAndEnds(t *testing.T) {
 		if !stands(keys.Settle, keys.Teardown) {
 			t.Error("a paused duty went on")
 		}
-		b.config.Reword = strings.ToUpper
 		s := StatusOf(b.ctx, b.config)
 		if why := s.Duties[keys.Settle].Why; why != "a drill" {
 			t.Errorf("the reason has become %q", why)

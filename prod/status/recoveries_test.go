@@ -8,7 +8,7 @@ import (
 )
 
 func TestAStatusOffersOnlyToResumeARecovery(t *testing.T) {
-	o := &Overview{Cluster: &daemon.Cluster{}}
+	o := &Overview{Metadata: &daemon.Metadata{Base: &daemon.Base{}}}
 	s := Status{
 		At:     2000,
 		Holds:  []daemon.Held{{Recovery: daemon.Recovery{At: 1000, Basin: "b", Stream: "s", ToBasin: "c", ToStream: "t"}}},

@@ -89,21 +89,11 @@ func NoAnswerOf(members []meta.Member, err error) Status {
 func StatusOf(ctx context.Context, c Config) Status {
 	s := statusOf(ctx, c)
 	s.Metastore = c.metastoreName()
-	for _, texts := range [][]string{s.Reasons, s.Unread} {
-		for i := range texts {
-			texts[i] = c.reword(texts[i])
-		}
-	}
-	for i := range s.Duties {
-		if d := &s.Duties[i]; d.State != Paused { // The reason of a pause is a user's text.
-			d.Why = c.reword(d.Why)
-		}
-	}
 	return s
 }
 
 func statusOf(ctx context.Context, c Config) Status {
-	meta, err := c.metastore(ctx)
+	meta, err := c.Meta(ctx)
 	if err != nil {
 		return NoAnswerOf(nil, c.Spell.Error(err, c.Setup))
 	}

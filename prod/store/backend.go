@@ -32,6 +32,8 @@ type Backend interface {
 	Skew() core.Ms
 	// Disk has no sizes unless this process watches the disk.
 	Disk() Disk
+	// ReleaseRewritten frees the room that is kept for the rewrite of a cluster's slots, below the first of each chain that awaits one.
+	ReleaseRewritten(cluster string, firstAwaiting func(star string, epoch uint64) uint64)
 	// Abandoned counts the temporary files of killed writers.
 	Abandoned() (int, error)
 }
@@ -143,4 +145,12 @@ func (s local) putIdentity(ctx context.Context, key, text string, replace bool) 
 	}
 	_, err := s.e.backend.Do(ctx, core.Create(core.Obj{Store: s.name, Key: key}, nil, math.MaxInt64), bodyOf(text))
 	return err
+}
+
+// Abandoned counts the temporary files of killed writers. Only a Backend has any.
+func (s *Store) Abandoned() (int, error) {
+	if local := s.Endpoint().Backend(); local != nil {
+		return local.Abandoned()
+	}
+	return 0, nil
 }

@@ -16,16 +16,19 @@ import (
 // delete-on-empty, so that a copy of them stays.
 func OfPast(p *daemon.Past) api.Service {
 	s := New(p.Session, func(core.Class) *daemon.Star { return nil })
-	return pastService{s, s, s, p}
+	return pastService{Basins: s, Streams: s, rows: s, past: p}
 }
 
-// pastService embeds only interfaces, so that the front finds none of the optional ones that need a star.
+// pastService takes from a Service only what needs no star.
 type pastService struct {
 	api.Basins
 	api.Streams
+	api.Standalone
 	rows *Service
 	past *daemon.Past
 }
+
+func (p pastService) ForRecovery(string) api.Service { return p }
 
 func (p pastService) StreamConfig(ctx context.Context, at api.Address) (s2.StreamConfig, error) {
 	c, err := p.rows.StreamConfig(ctx, at)

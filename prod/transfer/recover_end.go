@@ -17,7 +17,7 @@ import (
 
 // endEarlierHolds ends the holds that a success has made useless: those of its source that have its time or its
 // target. Any other may be somebody's only way back to its time, and is only named.
-func (s *session) endEarlierHolds(ctx context.Context, buckets *daemon.Cluster) {
+func (s *session) endEarlierHolds(ctx context.Context, buckets *daemon.Buckets) {
 	all, err := buckets.Holds(ctx)
 	for _, h := range all {
 		own, asTyped := sameSource(h.Recovery, s.order), h.Provisional && sameSource(h.Recovery, s.within(s.Prefix))

@@ -29,17 +29,9 @@ const (
 	countEvery = 5 * time.Minute
 )
 
-// Metastore is the part of meta.MeasuredDatabase that a Monitor needs. Another program's may have no more.
-type Metastore interface {
-	meta.Database
-	History(ctx context.Context, knownOldest int64) (oldest, newest int64, err error)
-}
-
-var _ Metastore = meta.MeasuredDatabase(nil)
-
 // Monitor observes etcd and the S3 requests of one process. It is a prometheus.Collector.
 type Monitor struct {
-	Meta       Metastore
+	Meta       meta.Database
 	Space      func() core.Space
 	Requests   func() map[string]int64 // so far, by kind
 	CountsRows func() bool             // whether this process reports the number of rows, and the sizes of basins

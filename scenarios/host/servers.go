@@ -13,7 +13,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
-	"nova/prod/meta"
 	"nova/prod/s2"
 	"nova/prod/status"
 )
@@ -85,19 +84,11 @@ func (u *user) readyServers() []*node {
 	})
 }
 
-// observed is the metastore as nova status reaches it.
-type observed struct{ *database }
-
-func (observed) Health(context.Context) ([]meta.Member, error) {
-	return []meta.Member{{Name: "model", Answers: true}}, nil
-}
-
 // status is that of an operator who reaches the metastore, and does not ask the buckets.
 func (r *run) status() status.Status {
-	meta := observed{r.config(&process{name: "status"}).Meta.(*database)}
 	return status.StatusOf(context.Background(), status.Config{
 		Dials: r.dials, Buckets: r.shape.buckets, NoS3: status.ErrNotWanted,
-		Postgres: func(context.Context) (status.Metastore, error) { return meta, nil },
+		Meta: status.Connected(r.config(&process{name: "status"}).Meta), IsPostgres: true,
 	})
 }
 

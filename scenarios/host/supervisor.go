@@ -94,7 +94,7 @@ func (r *run) followRestored(a *metaAddress) {
 	}
 }
 
-// sharedDatabase implements server.Database.
+// sharedDatabase implements server.Place.
 type sharedDatabase struct{ *database }
 
 // Session begins a session whose Close always gives the lease back. A question is shorter than a lock's
@@ -207,7 +207,8 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	}()
 	config := r.config(p)
 	r.s.locked(func() { p.address = n.address })
-	config.Meta = sharedDatabase{r.s.database(r.net, p, p.address)}
+	database := sharedDatabase{r.s.database(r.net, p, p.address)}
+	config.Meta = database
 	r.engine.describe(&config, r.shape.takesOver)
 	server := server.Server{
 		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: !r.shape.takesOver, Log: config.Log,
@@ -219,7 +220,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 			return err
 		},
 		Connect: func(context.Context) (server.Connection, error) {
-			return server.Connection{Config: config, Name: "the database", Close: func() {}}, nil
+			return server.Connection{Config: config, Name: "the database", Place: database, Close: func() {}}, nil
 		},
 		RunRestore: func(ctx context.Context, c daemon.Config, o daemon.RestoreOptions) error {
 			return r.runRestore(ctx, n, c, o)

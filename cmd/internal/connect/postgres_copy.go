@@ -16,8 +16,8 @@ import (
 
 // RefuseCopy lets a database pass that has not moved, that running processes use, as after a failover, or
 // whose cluster runs nowhere.
-func (*PostgresFlags) RefuseCopy(ctx context.Context, cfg daemon.Config) error {
-	db := cfg.Meta.(*postgres.Database) // connect has made it.
+func (p *PostgresFlags) RefuseCopy(ctx context.Context, cfg daemon.Config) error {
+	db := p.DB
 	moved, err := db.HasMoved(ctx)
 	if err != nil {
 		return err

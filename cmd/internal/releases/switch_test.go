@@ -18,7 +18,7 @@ import (
 
 func (f *fixture) checkStatus(want string) {
 	f.t.Helper()
-	status := status.StatusOf(f.t.Context(), status.Config{Meta: etcd.Database{Client: f.stack.Client(), Prefix: demo.Prefix}, Dials: f.config.Dials, NoS3: status.ErrNotWanted})
+	status := status.StatusOf(f.t.Context(), status.Config{Meta: status.Connected(etcd.Database{Client: f.stack.Client(), Prefix: demo.Prefix}), Dials: f.config.Dials, NoS3: status.ErrNotWanted})
 	var out strings.Builder
 	must(f.t, status.Print(&out))
 	if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {

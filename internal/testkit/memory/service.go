@@ -15,6 +15,7 @@ import (
 
 // Service is a api.Service. Its fields may be set before its first use.
 type Service struct {
+	api.Standalone
 	// Latency is how long an acknowledgement takes.
 	Latency time.Duration
 	// TrimAfter is how long a trimmed record can still be read, and DeleteAfter how long a
@@ -329,3 +330,6 @@ func (s *Service) Open(ctx context.Context, at api.Address, purpose api.Purpose)
 	stream, _, err := s.Resolve(ctx, api.Request{At: at, Purpose: purpose})
 	return stream, err
 }
+
+// ForRecovery returns the service itself, which keeps no result closed.
+func (s *Service) ForRecovery(string) api.Service { return s }

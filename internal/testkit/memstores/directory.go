@@ -40,6 +40,9 @@ type Directory struct {
 	written  sync.Map                      // the time of each key's last write
 }
 
+// ReleaseRewritten has no room to free.
+func (*Directory) ReleaseRewritten(string, func(star string, epoch uint64) uint64) {}
+
 var _ store.Backend = (*Directory)(nil)
 
 func (d *Directory) Location() (bucket, address string) { return d.Name, "/" + d.Name }

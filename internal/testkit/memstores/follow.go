@@ -11,7 +11,7 @@ import (
 // followEvery is how far reports of changes lag, at most.
 const followEvery = 40 * time.Millisecond
 
-// Follow reports the changes of a range; see meta.MeasuredDatabase. Like etcd's client, it goes on with
+// Follow reports the changes of a range; see meta.Database. Like etcd's client, it goes on with
 // whatever metastore answers at the address.
 func (d *Database) Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row)) {
 	first, err := d.page(ctx, after, from, end, 1<<30)

@@ -38,7 +38,7 @@ type Endpoint interface {
 	SessionName() string
 }
 
-var _ meta.MeasuredDatabase = (*Database)(nil)
+var _ meta.Database = (*Database)(nil)
 
 // ErrLost is the error of a request that was lost, or whose answer was.
 var ErrLost = errors.New("the network lost it")
@@ -151,7 +151,7 @@ func (d *Database) Count(ctx context.Context, from, end string) (int64, error) {
 	return int64(len(r.Rows)), err
 }
 
-// Space reports how full the metastore is; see meta.MeasuredDatabase.
+// Space reports how full the metastore is; see meta.Database.
 func (d *Database) Space(context.Context) (_ uint64, space core.Space, alarm bool, err error) {
 	const quota = 100 << 20
 	if d.Faults.Meets(MetastoreDown, "") {
@@ -162,10 +162,15 @@ func (d *Database) Space(context.Context) (_ uint64, space core.Space, alarm boo
 	return 0, space, alarm, nil
 }
 
-// History returns the revisions that can be read; see meta.MeasuredDatabase.
+// History returns the revisions that can be read; see meta.Database.
 func (d *Database) History(ctx context.Context, _ int64) (oldest, newest int64, err error) {
 	r, err := d.page(ctx, 0, "a", "a\x00", 1)
 	return max(r.Rev-KeptRevisions, 1), r.Rev, err
+}
+
+// Health names one member, which answers.
+func (*Database) Health(context.Context) ([]meta.Member, error) {
+	return []meta.Member{{Name: "model", Answers: true}}, nil
 }
 
 // Session begins a session; see meta.Database.

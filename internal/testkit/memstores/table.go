@@ -16,6 +16,7 @@ import (
 // Table is a metastore behind a Caller, and each of its sessions. Their leases never end, and their watches
 // report nothing. A request's name is "meta", "read" or "write", and its first key.
 type Table struct {
+	meta.Unmeasured
 	call    Caller
 	current atomic.Pointer[connection]
 }
@@ -89,6 +90,11 @@ func (t *Table) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 // Scan implements meta.Metastore.
 func (t *Table) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	return t.send(ctx, "read "+from, func(c *connection) core.Reply { return c.apply(core.Scan(from, end, limit)) })
+}
+
+// ScanMany implements meta.Metastore.
+func (t *Table) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	return meta.ScanInTurn(ctx, t, scans)
 }
 
 // Txn implements meta.Metastore.

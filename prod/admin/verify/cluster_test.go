@@ -12,6 +12,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/backlog"
+	"nova/internal/testkit/memstores"
 	"nova/prod/driver"
 	"nova/prod/meta"
 )
@@ -45,7 +46,7 @@ func storeBacklog(b backlog.Backlog) *stored {
 
 func (s *stored) cluster(together int64) *Cluster {
 	c := &Cluster{
-		Meta: storedRows{sorted: sortKeys(s.rows)}, Objects: map[core.Store]driver.ObjectStore{},
+		Meta: storedRows{sorted: sortKeys(s.rows)}, Objects: map[core.Store]Bucket{},
 		Dials: core.SpecDials(), Now: func() core.Ms { return s.Time }, Together: together,
 	}
 	c.Dials.Shards, c.Stores.ByClass[core.Standard] = s.Shards, s.Stores
@@ -85,7 +86,7 @@ func (s storedRows) Rows(_ context.Context, _ int64, from, end string, limit int
 }
 
 type storedObjects struct {
-	driver.ObjectStore
+	memstores.Lone
 	sorted
 	opens func()
 	tails *atomic.Int64

@@ -109,12 +109,8 @@ func (l *look) listObjects() error {
 // listUploads puts the unfinished uploads of every store into their parts.
 func (l *look) listUploads() error {
 	for _, name := range l.c.storeNames() {
-		u, ok := l.c.Objects[name].(uploader)
-		if !ok {
-			continue
-		}
 		var failed error
-		more, err := u.Uploads(l.ctx, func(it core.Item) {
+		more, err := l.c.Objects[name].Uploads(l.ctx, func(it core.Item) {
 			if failed == nil && !strings.HasPrefix(it.Key, store.Reserved) {
 				l.standing.Uploads++
 				failed = l.put(ownerOfObject(it.Key), &finding{kind: findingUpload, upload: law.Upload{Store: name, Key: it.Key, ID: it.Upload}})

@@ -28,11 +28,6 @@ const (
 	slotTailFirst = 16 << 10
 )
 
-// uploader is a store whose unfinished uploads can all be listed.
-type uploader interface {
-	Uploads(ctx context.Context, f func(core.Item)) (more bool, err error)
-}
-
 // readStore does one read of a store, and requires a definite answer.
 func (c *Cluster) readStore(ctx context.Context, op core.Op) (core.Reply, error) {
 	if err := c.budgets.Requests[op.Store].Wait(ctx, 1); err != nil {

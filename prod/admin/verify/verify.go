@@ -18,13 +18,12 @@ import (
 	"nova/internal/remedy"
 	"nova/prod/driver"
 	"nova/prod/meta"
-	"nova/prod/store"
 )
 
 // Cluster is what Verify reads.
 type Cluster struct {
 	Meta     meta.Database
-	Objects  map[core.Store]driver.ObjectStore // the stores themselves, without caches before them
+	Objects  map[core.Store]Bucket // the stores themselves, without caches before them
 	Dials    core.Dials
 	Stores   core.Stores
 	Identity format.Cluster
@@ -35,6 +34,16 @@ type Cluster struct {
 	Unwatched func([]core.Obj) error
 
 	budgets Budgets
+}
+
+// Bucket is all that a check reads of a store; see store.Store.
+type Bucket interface {
+	driver.ObjectStore
+	Uploads(ctx context.Context, f func(core.Item)) (more bool, err error)
+	Clusters(context.Context) ([]format.Cluster, error)
+	Abandoned() (int, error)
+	Bucket() string
+	Place() string
 }
 
 func (c *Cluster) storeNames() []core.Store { return slices.Sorted(maps.Keys(c.Objects)) }
@@ -169,19 +178,14 @@ func (v *Verdict) take(l *look) {
 // is. It counts abandoned files.
 func (c *Cluster) neighbours(ctx context.Context) (notes []string, err error) {
 	for _, name := range c.storeNames() {
-		s, ok := c.Objects[name].(*store.Store)
-		if !ok {
-			continue
-		}
-		if s.Name() == "local" { // The name stays the same when a directory moves to a bucket.
+		s := c.Objects[name]
+		if name == "local" { // The name stays the same when a directory moves to a bucket.
 			notes = append(notes, "the objects that were checked are those in "+s.Place())
 		}
-		if local := s.Endpoint().Backend(); local != nil {
-			if files, err := local.Abandoned(); err != nil {
-				return nil, err
-			} else if files > 0 {
-				notes = append(notes, "killed writers have left "+human.Count(files, "temporary file")+", which the server removes within an hour")
-			}
+		if files, err := s.Abandoned(); err != nil {
+			return nil, err
+		} else if files > 0 {
+			notes = append(notes, "killed writers have left "+human.Count(files, "temporary file")+", which the server removes within an hour")
 		}
 		all, err := s.Clusters(ctx)
 		if err != nil {

@@ -23,7 +23,7 @@ type Database struct {
 	Prefix string
 }
 
-var _ meta.MeasuredDatabase = Database{}
+var _ meta.Database = Database{}
 
 // Session begins a session; see meta.Database.
 func (d Database) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {

@@ -10,9 +10,9 @@ import (
 	"nova/prod/meta"
 )
 
-var _ meta.MultiScanner = (*Store)(nil)
+var _ meta.Metastore = (*Store)(nil)
 
-// ScanMany reads several ranges in one transaction; see meta.MultiScanner.
+// ScanMany reads several ranges in one transaction; see meta.Metastore.
 func (s *Store) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
 	d := Database{s.client, s.prefix}
 	ops := make([]clientv3.Op, len(scans))

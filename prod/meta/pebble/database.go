@@ -55,7 +55,7 @@ var ErrDamaged = errors.New("the files are damaged")
 
 var errClosed = errors.New("the metastore is closed")
 
-// Database implements meta.MeasuredDatabase.
+// Database implements meta.Database.
 type Database struct {
 	config   Config
 	pebble   *pebble.DB
@@ -72,7 +72,7 @@ type Database struct {
 	writing sync.WaitGroup
 }
 
-var _ meta.MeasuredDatabase = (*Database)(nil)
+var _ meta.Database = (*Database)(nil)
 
 // newDatabase opens the files.
 func newDatabase(c Config) (*Database, error) {
@@ -147,6 +147,19 @@ func (d *Database) Space(context.Context) (_ uint64, space core.Space, alarm boo
 	}
 	defer v.done()
 	return 0, core.Space{InUse: max(v.size, 1), Quota: d.config.Quota}, false, nil // 0 means unknown.
+}
+
+// Health presents the store as the only member.
+func (d *Database) Health(ctx context.Context) ([]meta.Member, error) {
+	_, space, _, err := d.Space(ctx)
+	if err != nil {
+		return nil, err
+	}
+	files, err := d.FileBytes()
+	if err != nil {
+		return nil, err
+	}
+	return []meta.Member{{Name: "nova", Answers: true, Leads: true, Bytes: files, InUse: space.InUse, Quota: space.Quota, Engine: meta.PebbleVersion}}, nil
 }
 
 // History returns the oldest revision that is kept, and the newest. Most of those between them cannot be read.

@@ -113,7 +113,7 @@ func (f *feed) take(s *subscriber) (rows []core.Row, missed bool) {
 	return rows, missed
 }
 
-// Follow implements meta.MeasuredDatabase. It returns at a gap, and once the store is closed.
+// Follow implements meta.Database. It returns at a gap, and once the store is closed.
 func (d *Database) Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row)) {
 	s := &subscriber{from: from, end: end, after: after}
 	defer d.feed.subscribe(s, true)()

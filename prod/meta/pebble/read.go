@@ -59,7 +59,7 @@ func (d *Database) Scan(ctx context.Context, from, end string, limit int) (page 
 	return page, nil
 }
 
-// ScanMany implements meta.MultiScanner.
+// ScanMany implements meta.Metastore.
 func (d *Database) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
 	pages := make([]core.Reply, len(scans))
 	err := d.read(ctx, func(v *view) (err error) {

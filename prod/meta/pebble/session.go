@@ -36,7 +36,7 @@ type Session struct {
 	timer    *time.Timer // nil while the lease has no deadline
 }
 
-var _ meta.MultiScanner = (*Session)(nil)
+var _ meta.Metastore = (*Session)(nil)
 
 // Session implements meta.Database.
 func (d *Database) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {
@@ -67,7 +67,7 @@ func (s *Session) Scan(ctx context.Context, from, end string, limit int) (core.R
 	return s.db.Scan(ctx, from, end, limit)
 }
 
-// ScanMany implements meta.MultiScanner.
+// ScanMany implements meta.Metastore.
 func (s *Session) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
 	return s.db.ScanMany(ctx, scans)
 }

@@ -127,7 +127,7 @@ func testAReader(t *testing.T, s *pgtest.Server, config Config) {
 	s.SQL("GRANT SELECT ON ALL TABLES IN SCHEMA observed TO guest")
 	reader := open(t, config)
 	equal(t, "rows", reader.rows(0), "a=1")
-	health, err := reader.db.Health(t.Context())
+	health, err := reader.db.Primary(t.Context())
 	must(t, err)
 	equal(t, "problems", fmt.Sprint(health.Problems), "[]")
 

@@ -73,7 +73,7 @@ type Database struct {
 	background sync.WaitGroup
 }
 
-var _ meta.MeasuredDatabase = (*Database)(nil)
+var _ meta.Database = (*Database)(nil)
 
 // Open connects to the primary, and checks the server and the schema.
 func Open(ctx context.Context, c Config) (*Database, error) {

@@ -77,7 +77,7 @@ func TestOnlyReplicatedCommitsAreSeen(t *testing.T) {
 	equal(t, "ErrStandby", errors.Is(err, ErrStandby), true)
 	c := open(t, Config{URL: pgtest.URL(standby, primary)})
 	c.txn(core.OK, core.Put("a", "replicated"))
-	health, err := c.db.Health(t.Context())
+	health, err := c.db.Primary(t.Context())
 	must(t, err)
 	equal(t, "the primary", health.Address, primary.Addr())
 	equal(t, "synchronous", health.Synchronous, true)

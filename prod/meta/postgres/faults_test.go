@@ -14,7 +14,7 @@ import (
 func (c client) awaitProblem(words string) {
 	c.t.Helper()
 	await(c.t, "the health has "+words, func() bool {
-		h, _ := c.db.Health(c.t.Context())
+		h, _ := c.db.Primary(c.t.Context())
 		return strings.Contains(strings.Join(h.Problems, "\n"), words)
 	})
 }

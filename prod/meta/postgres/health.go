@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"nova/prod/meta"
 )
 
-// Health is the primary's account of itself.
-type Health struct {
+// PrimaryHealth is the primary's account of itself.
+type PrimaryHealth struct {
 	Address, Version string
 	Bytes            int64    // of the cluster's tables and indexes, as files
 	InUse, Quota     int64    // see Space
@@ -30,14 +32,14 @@ const writeState = `SELECT current_setting('transaction_read_only') = 'on', EXIS
 	(SELECT source IN ('user', 'database user', 'client') FROM pg_settings WHERE name = 'default_transaction_read_only');
 	SELECT pid, round(extract(epoch FROM clock_timestamp() - xact_start)), wait_event ` + lockHolders + ` AND l.mode = 'ExclusiveLock'`
 
-// Health asks the primary. Address is also set with an error.
-func (d *Database) Health(ctx context.Context) (Health, error) {
+// Primary asks the primary. Address is also set with an error.
+func (d *Database) Primary(ctx context.Context) (PrimaryHealth, error) {
 	rows, err := d.call(ctx, d.reads, request{function: "health"})
 	var state []row
 	if err == nil {
 		state, err = d.inspect(ctx, d.reads, writeState)
 	}
-	h := Health{Address: d.pool.lastAddress(), Quota: d.config.Quota}
+	h := PrimaryHealth{Address: d.pool.lastAddress(), Quota: d.config.Quota}
 	if err != nil {
 		return h, fmt.Errorf("PostgreSQL (%s): %w", d, err)
 	}
@@ -115,4 +117,23 @@ func (d *Database) publishAlarm() (more bool, err error) {
 		err = nil
 	}
 	return false, err
+}
+
+// healthWithin bounds Health. It leaves time to try a second host.
+const healthWithin = 12 * time.Second
+
+// Health presents the primary as the only member. It leaves out the quota: that of the servers counts, which a status
+// has from their reports.
+func (d *Database) Health(ctx context.Context) ([]meta.Member, error) {
+	ctx, cancel := context.WithTimeout(ctx, healthWithin)
+	defer cancel()
+	h, err := d.Primary(ctx)
+	if err != nil {
+		return []meta.Member{{Address: h.Address, Problem: err.Error()}}, err
+	}
+	name := "primary without a synchronous standby"
+	if h.Synchronous {
+		name = "primary with a synchronous standby"
+	}
+	return []meta.Member{{Name: name, Address: h.Address, Answers: true, Leads: true, Bytes: h.Bytes, InUse: h.InUse, Alarms: h.Problems}}, nil
 }

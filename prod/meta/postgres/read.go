@@ -40,7 +40,7 @@ func (s *session) Scan(ctx context.Context, from, end string, limit int) (core.R
 	return s.db.Rows(ctx, 0, from, end, limit)
 }
 
-// ScanMany implements meta.MultiScanner.
+// ScanMany implements meta.Metastore.
 func (s *session) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
 	rows, err := s.db.call(ctx, s.db.reads, scanRequest(scans))
 	if err != nil {

@@ -37,7 +37,7 @@ type session struct {
 	end  context.CancelFunc
 }
 
-var _ meta.MultiScanner = (*session)(nil)
+var _ meta.Metastore = (*session)(nil)
 
 // Session implements meta.Database.
 func (d *Database) Session(ttl core.Ms, log *slog.Logger) (meta.Session, error) {

@@ -10,12 +10,12 @@ import (
 	"sync/atomic"
 
 	"nova/core"
-	"nova/prod/driver"
 	"nova/prod/meta"
 )
 
 // Host replaces the parts of a driver through which a machine could change something.
 type Host struct {
+	meta.Unmeasured
 	SkipWaits atomic.Bool // while set, a wait moves the machine's clock instead
 	skipped   atomic.Int64
 	now       func() core.Ms
@@ -26,12 +26,11 @@ type Host struct {
 	err   error
 }
 
-// Apply changes the options of a driver, which must have a clock. No row may be read before.
-func (h *Host) Apply(o *driver.Options) {
-	clock := o.Now
+// Begin starts with no rows. It returns the clock for the driver, which is ahead of another by the skipped waits.
+func (h *Host) Begin(clock func() core.Ms) func() core.Ms {
 	h.now = func() core.Ms { return clock() + core.Ms(h.skipped.Load()) }
 	h.table, h.rev = newTable(), 1
-	o.Meta, o.Interceptor, o.Now = h, h, h.now
+	return h.now
 }
 
 // Perform answers an operation; see driver.Interceptor.
@@ -140,6 +139,11 @@ func (h *Host) Session(core.Ms, *slog.Logger) (meta.Session, error) { return ses
 // Rows reads the newest rows; see meta.Database.
 func (h *Host) Rows(ctx context.Context, _ int64, from, end string, limit int) (core.Reply, error) {
 	return h.Scan(ctx, from, end, limit)
+}
+
+// ScanMany implements meta.Metastore.
+func (h *Host) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
+	return meta.ScanInTurn(ctx, h, scans)
 }
 
 // Count counts rows; see meta.Database.

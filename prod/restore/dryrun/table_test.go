@@ -12,12 +12,11 @@ import (
 
 	"nova/core"
 	"nova/internal/sizes"
-	"nova/prod/driver"
 )
 
 func newHost(t *testing.T) *Host {
 	h := &Host{}
-	h.Apply(&driver.Options{})
+	h.Begin(func() core.Ms { return 0 })
 	t.Cleanup(h.Close)
 	return h
 }
@@ -28,7 +27,7 @@ func TestSeedsOfTemporaryRows(t *testing.T) {
 	key := rapid.StringMatching("[a-h][a-h]")
 	rapid.Check(t, func(t *rapid.T) {
 		h, model := &Host{}, map[string]core.Row{}
-		h.Apply(&driver.Options{})
+		h.Begin(func() core.Ms { return 0 })
 		defer h.Close()
 		breaks := rapid.IntRange(0, 60).Draw(t, "the file breaks at step")
 		for step := range 30 {

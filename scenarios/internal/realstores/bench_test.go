@@ -25,6 +25,7 @@ type bench struct {
 	cluster *daemon.Cluster
 	config  status.Config
 	stack   *embedded.Stack
+	etcd    etcd.Database
 }
 
 // patient returns d with requests, jobs and leases that outlast any stall of a busy machine.
@@ -67,8 +68,8 @@ func newBench(t *testing.T) *bench {
 	cfg := configOf(stack, daemon.Brisk())
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
-	looks := status.Config{Meta: cfg.Meta.(etcd.Database), S3: cfg.S3, Buckets: cfg.Buckets, Dials: cfg.Dials}
-	return &bench{t, ctx, opened(t, cfg), looks, stack}
+	looks := status.Config{Meta: status.Connected(cfg.Meta), S3: cfg.S3, Buckets: cfg.Buckets, Dials: cfg.Dials}
+	return &bench{t, ctx, opened(t, cfg), looks, stack, cfg.Meta.(etcd.Database)}
 }
 
 // open opens the overview.
@@ -92,7 +93,7 @@ func (b *bench) must(err error) {
 // put writes rows.
 func (b *bench) put(ws ...core.Write) {
 	b.t.Helper()
-	s, err := b.config.Meta.Session(1000, slog.New(slog.DiscardHandler))
+	s, err := b.etcd.Session(1000, slog.New(slog.DiscardHandler))
 	b.must(err)
 	_, err = s.Txn(b.ctx, ws)
 	b.must(err)

@@ -86,7 +86,7 @@ func TestNothingFrequentVisitsAllStreams(t *testing.T) {
 	kv := &countingKV{KV: db.KV, prefix: prefix}
 	db.KV = kv
 	meta := etcd.Database{Client: db, Prefix: kv.prefix}
-	b.config.Meta = meta
+	b.config.Meta = status.Connected(meta)
 	visitsFew := func(what string, done func() bool) {
 		t.Helper()
 		for ; !done(); time.Sleep(300 * time.Millisecond) {

@@ -36,7 +36,7 @@ func TestStatusTellsUsage(t *testing.T) {
 	b.must(err)
 	fill(b.ctx, t, session, star, "n", 1)
 	b.must(errors.Join(star.Close(b.ctx), session.Close(b.ctx)))
-	_, compacted, err := b.config.Meta.History(b.ctx, 0)
+	_, compacted, err := b.etcd.History(b.ctx, 0)
 	b.must(err)
 	_, err = b.stack.Client().Compact(b.ctx, compacted)
 	b.must(err)
@@ -47,7 +47,7 @@ func TestStatusTellsUsage(t *testing.T) {
 		s = status.StatusOf(b.ctx, b.config)
 	}
 	for _, known := range []int64{0, compacted - 1, compacted} {
-		if oldest, newest, err := b.config.Meta.History(b.ctx, known); err != nil || oldest != compacted || newest <= oldest {
+		if oldest, newest, err := b.etcd.History(b.ctx, known); err != nil || oldest != compacted || newest <= oldest {
 			t.Errorf("compacted at %d, and the history is %d to %d: %v", compacted, oldest, newest, err)
 		}
 	}
@@ -77,9 +77,10 @@ func TestStatusOfASilentEtcd(t *testing.T) {
 	defer func() { _ = silent.Close() }()
 	cfg := etcd.ClientConfig([]string{"http://" + silent.Addr().String()})
 	cfg.Logger = zap.NewNop()
-	b.config.Meta.Client, err = clientv3.New(cfg)
+	b.etcd.Client, err = clientv3.New(cfg)
 	b.must(err)
-	defer func() { _ = b.config.Meta.Client.Close() }()
+	b.config.Meta = status.Connected(b.etcd)
+	defer func() { _ = b.etcd.Client.Close() }()
 	began := time.Now()
 	s := status.StatusOf(b.ctx, b.config)
 	if took := time.Since(began); took > time.Minute || s.Verdict != status.NoAnswer {

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
-	"nova/prod/meta"
 	"nova/prod/meta/pebble"
 )
 
@@ -61,16 +60,13 @@ type maintenance struct {
 
 // Status reports the size of the files, and the size of the rows as the part in use.
 func (m *maintenance) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
-	_, space, _, err := m.db.Space(ctx)
+	members, err := m.db.Health(ctx)
 	if err != nil {
 		return nil, errorOf(err)
 	}
-	files, err := m.db.FileBytes()
-	if err != nil {
-		return nil, errorOf(err)
-	}
+	own := members[0]
 	return &pb.StatusResponse{
-		Header: header(0), Version: meta.PebbleVersion, Leader: memberID, DbSize: files, DbSizeInUse: space.InUse, DbSizeQuota: space.Quota,
+		Header: header(0), Version: own.Engine, Leader: memberID, DbSize: own.Bytes, DbSizeInUse: own.InUse, DbSizeQuota: own.Quota,
 	}, nil
 }
 

@@ -133,7 +133,7 @@ func TestRangesAndCounts(t *testing.T) {
 			}{{"a", "", 3}, {"b", "", 2}, {"a", "b", 1}, {"b", "b", 0}, {"b", "a", 0}, {"c", "d", 0}} {
 				count, err := r.Count(t.Context(), c.from, c.end)
 				r.check(err)
-				pages, err := meta.ScanMany(t.Context(), s, []core.Op{core.Scan(c.from, c.end, 9), core.Scan("a", "z", 1)})
+				pages, err := s.ScanMany(t.Context(), []core.Op{core.Scan(c.from, c.end, 9), core.Scan("a", "z", 1)})
 				r.check(err)
 				page, err := r.Client.Get(t.Context(), prefix+c.from, clientv3.WithRange(prefix+c.from), clientv3.WithLimit(1))
 				r.check(err)

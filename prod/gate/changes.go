@@ -15,51 +15,40 @@ import (
 )
 
 const (
-	// mirrorFor is how long a mirror is kept. A process that is still busy then begins another.
-	mirrorFor = time.Minute
-	// mirrorPatience is how long a flush waits for a mirror that is behind, before it scans.
-	mirrorPatience = 250 * time.Millisecond
+	// changesFor is how long a cache is kept. A process that is still busy then begins another.
+	changesFor = time.Minute
+	// changesPatience is how long a flush waits for a cache that is behind, before it scans.
+	changesPatience = 250 * time.Millisecond
 )
 
-// mirrored answers backup.ScanChanges from memory while the process is busy. In etcd that scan visits
+// changeCache answers backup.ScanChanges from memory while the process is busy. In etcd that scan visits
 // every copy that was deleted since the last compaction, so it gets slower with each new stream.
 //
 // Invariant: an answer is the range at one revision, which has every put that preceded the request.
 //  1. Read the stamp's copy, which is put with every other copy, and the two other rows of the range.
-//  2. Wait until the mirror has reached the newest of their revisions, and take its rows.
+//  2. Wait until the cache has reached the newest of their revisions, and take its rows.
 //  3. If they came after that read was sent, read again: they may be from another etcd.
-type mirrored struct {
+type changeCache struct {
 	meta.Metastore
-	gate   *Gate
-	source follower
+	gate *Gate
 
-	// gate.mu guards these, and the mirror.
-	current *mirror // or nil
-	scanned int     // rows, since the last mirror began
+	// gate.mu guards these, and the cache.
+	current *changes // or nil
+	scanned int      // rows, since the last cache began
 }
 
-// follower is the part of meta.MeasuredDatabase that a mirror needs. Another program's may have no more.
-type follower interface {
-	Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row))
-}
-
-var _ follower = meta.MeasuredDatabase(nil)
-
-type mirror struct {
+// changes is the copies that wait for the change log, as the metastore has reported them.
+type changes struct {
 	life context.Context // ends with the connections to etcd
 	end  context.CancelFunc
 	rows map[string]core.Row
 	rev  int64 // of the last put that was followed; 0: none yet
 }
 
-func (g *Gate) mirrorChanges(o *driver.Options) {
-	if source, ok := g.Meta.(follower); ok { // All of Nova's adapters are.
-		o.Meta = &mirrored{Metastore: o.Meta, gate: g, source: source}
-	}
-}
+func (g *Gate) cacheChanges(o *driver.Options) { o.Meta = &changeCache{Metastore: o.Meta, gate: g} }
 
 // Scan implements meta.Metastore.
-func (s *mirrored) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
+func (s *changeCache) Scan(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	if op := backup.ScanChanges(); from != op.Key || end != op.End {
 		return s.Metastore.Scan(ctx, from, end, limit)
 	}
@@ -71,7 +60,7 @@ func (s *mirrored) Scan(ctx context.Context, from, end string, limit int) (core.
 	return reply, err
 }
 
-func (s *mirrored) scanChanges(ctx context.Context, from, end string, limit int) (core.Reply, error) {
+func (s *changeCache) scanChanges(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	if m, rows, rev := s.snapshot(); rev != 0 {
 		if rows, ok := s.update(ctx, m, rows, rev); ok {
 			slices.SortFunc(rows, func(a, b core.Row) int { return strings.Compare(a.Key, b.Key) })
@@ -79,7 +68,7 @@ func (s *mirrored) scanChanges(ctx context.Context, from, end string, limit int)
 		}
 		m.end()
 	}
-	m := &mirror{rows: map[string]core.Row{}}
+	m := &changes{rows: map[string]core.Row{}}
 	m.life, m.end = s.gate.ForMachine(s.gate.life) // Before the scan, whose etcd it must not outlive.
 	reply, err := s.Metastore.Scan(ctx, from, end, limit)
 	if reply.Outcome != core.OK || reply.More || !s.begin(m, &reply) {
@@ -88,8 +77,8 @@ func (s *mirrored) scanChanges(ctx context.Context, from, end string, limit int)
 	return reply, err
 }
 
-// snapshot returns the current mirror with its rows; revision 0: there is none to use.
-func (s *mirrored) snapshot() (m *mirror, rows []core.Row, rev int64) {
+// snapshot returns the current cache with its rows; revision 0: there is none to use.
+func (s *changeCache) snapshot() (m *changes, rows []core.Row, rev int64) {
 	s.gate.mu.Lock()
 	defer s.gate.mu.Unlock()
 	if m = s.current; m == nil || m.life.Err() != nil {
@@ -99,7 +88,7 @@ func (s *mirrored) snapshot() (m *mirror, rows []core.Row, rev int64) {
 }
 
 // update returns a snapshot if it is still complete, or a later one.
-func (s *mirrored) update(ctx context.Context, m *mirror, rows []core.Row, rev int64) (_ []core.Row, ok bool) {
+func (s *changeCache) update(ctx context.Context, m *changes, rows []core.Row, rev int64) (_ []core.Row, ok bool) {
 	heads, newest := s.readHeads(ctx)
 	switch {
 	case newest == 0:
@@ -108,7 +97,7 @@ func (s *mirrored) update(ctx context.Context, m *mirror, rows []core.Row, rev i
 		return heads, true
 	case newest <= rev:
 		return rows, m.life.Err() == nil
-	case !s.gate.await(ctx, mirrorPatience, func() bool { return m.rev >= newest }):
+	case !s.gate.await(ctx, changesPatience, func() bool { return m.rev >= newest }):
 		return nil, false
 	}
 	_, rows, _ = s.snapshot()
@@ -120,7 +109,7 @@ func isCopy(row core.Row) bool { return strings.HasPrefix(row.Key, keys.ChangePr
 
 // readHeads reads the rows of which every put in the range changes one, and returns their newest
 // revision; 0: the read has failed, or the cluster's row is gone.
-func (s *mirrored) readHeads(ctx context.Context) (rows []core.Row, newest int64) {
+func (s *changeCache) readHeads(ctx context.Context) (rows []core.Row, newest int64) {
 	heads := []string{keys.ClusterKey, keys.TermKey, keys.ChangePrefix + keys.StampKey}
 	replies, err := s.Get(ctx, heads)
 	if err != nil || replies[0].Outcome != core.OK {
@@ -137,8 +126,8 @@ func (s *mirrored) readHeads(ctx context.Context) (rows []core.Row, newest int64
 	return rows, newest
 }
 
-// begin starts a mirror from a scan, if there is none and the scans so far amount to a page.
-func (s *mirrored) begin(m *mirror, scan *core.Reply) bool {
+// begin starts a cache from a scan, if there is none and the scans so far amount to a page.
+func (s *changeCache) begin(m *changes, scan *core.Reply) bool {
 	g := s.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -155,14 +144,14 @@ func (s *mirrored) begin(m *mirror, scan *core.Reply) bool {
 	s.current, s.scanned = m, 0
 	g.running.Go(func() {
 		defer m.end()
-		defer time.AfterFunc(mirrorFor, m.end).Stop()
+		defer time.AfterFunc(changesFor, m.end).Stop()
 		op := backup.ScanChanges()
-		s.source.Follow(m.life, scan.Rev, op.Key, op.End, func(rows []core.Row) { s.apply(m, rows) })
+		g.Meta.Follow(m.life, scan.Rev, op.Key, op.End, func(rows []core.Row) { s.apply(m, rows) })
 	})
 	return true
 }
 
-func (s *mirrored) apply(m *mirror, changes []core.Row) {
+func (s *changeCache) apply(m *changes, changes []core.Row) {
 	s.gate.mu.Lock()
 	defer s.gate.mu.Unlock()
 	for _, row := range changes {

@@ -1,0 +1,114 @@
+package daemon
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"strings"
+
+	"nova/core"
+	"nova/prod/driver"
+	"nova/prod/gate"
+	"nova/prod/meta"
+)
+
+// host runs machines: it has a driver, their environment, and mostly a session in the metastore. roles.go makes them.
+type host struct {
+	env    core.Env
+	meta   meta.Session // nil: the host has no rows, or the caller's
+	driver *driver.Driver
+	tally  *Tally
+
+	gated   *gate.Session // meta again, if the cluster has a gate
+	buckets *Buckets
+}
+
+// processName names one start of one process: no other has this name, ever.
+func processName(id string) string {
+	return id + "-" + strings.ToLower(rand.Text()[:10])
+}
+
+// Run runs a machine that no journal records.
+func (h *host) Run(ctx context.Context, step driver.StepFunc) error {
+	ctx, cancel := h.buckets.forMachine(ctx)
+	defer cancel()
+	return h.driver.Run(ctx, step)
+}
+
+// RunToVerdict is Run for a machine that ends with a verdict.
+func (h *host) RunToVerdict(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (v core.Verdict, err error) {
+	err = h.Run(ctx, func(t core.Turn) bool {
+		v = step(t, &h.env)
+		return v != core.Working
+	})
+	return v, err
+}
+
+// acrossReconnections calls run again, with a new lease, each time that the gate has dropped its
+// machine.
+func (h *host) acrossReconnections(ctx context.Context, run func() error) error {
+	for {
+		err := run()
+		if !errors.Is(err, gate.ErrReconnected) {
+			return err
+		}
+		if err := h.gated.Renew(ctx); ctx.Err() != nil {
+			return context.Cause(ctx)
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+// listAll returns the keys under a prefix in any of the stores, ascending, and how many stores failed.
+func (h *host) listAll(ctx context.Context, stores []core.Store, prefix, start string) (all []string, unanswered int64) {
+	for _, store := range stores {
+		for after, more := start, true; more; {
+			page := h.driver.Do(ctx, core.List(store, prefix, after, 1000))
+			if more = page.More; page.Outcome != core.OK {
+				unanswered++
+			}
+			for _, item := range page.Items {
+				all, after = append(all, item.Key), item.Key
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all), unanswered
+}
+
+// releaseLeases ends a host with a session: what it holds by lease goes at once, so that others need
+// not wait. Nothing of it may be running any more.
+func (h *host) releaseLeases(ctx context.Context) error {
+	h.driver.Close()
+	return h.meta.Close(ctx)
+}
+
+// endAsCrash ends the host as a crash would: what it holds by lease stays until the
+// lease runs out.
+func (h *host) endAsCrash() {
+	h.driver.Close()
+	if h.meta != nil {
+		meta.Abandon(h.meta)
+	}
+}
+
+// noRows is the metastore of a host that has only buckets.
+type noRows struct{}
+
+var errNoRows = errors.New("a machine that has only buckets asks for a row: this is a bug")
+
+func (noRows) Get(_ context.Context, keys []string) ([]core.Reply, error) {
+	return slices.Repeat([]core.Reply{{Outcome: core.Refused}}, len(keys)), errNoRows
+}
+
+func (noRows) Scan(context.Context, string, string, int) (core.Reply, error) {
+	return core.Reply{Outcome: core.Refused}, errNoRows
+}
+
+func (noRows) ScanMany(context.Context, []core.Op) ([]core.Reply, error) { return nil, errNoRows }
+
+func (noRows) Txn(context.Context, []core.Write) (core.Reply, error) {
+	return core.Reply{Outcome: core.Refused}, errNoRows
+}
