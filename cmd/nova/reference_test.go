@@ -126,9 +126,7 @@ func TestReferenceOfMetrics(t *testing.T) {
 	rows := map[string]string{}
 	poll.Within(2*time.Minute).Check(t, func() error {
 		maps.Copy(rows, metricRows(pageAt(t, at[0]+"/metrics")))
-		declared = slices.DeleteFunc(declared, func(name string) bool {
-			return rows[name] != "" || rows[name+"_total"] != "" || rows[name+"_seconds"] != ""
-		})
+		declared = slices.DeleteFunc(declared, func(name string) bool { return rows[name] != "" })
 		if len(declared) > 0 {
 			return fmt.Errorf("nova dev has no sample of %v: give it work that makes one", declared)
 		}
@@ -142,11 +140,11 @@ func TestReferenceOfMetrics(t *testing.T) {
 	keepCurrent(t, "reference/metrics.md", page.String())
 }
 
-// declaredMetrics returns the names that the source gives to Prometheus or to OpenTelemetry. Each
+// declaredMetrics returns the names that the source gives to Prometheus. Each
 // is the first argument of a call, the first field of a table's row, or a field Name.
 func declaredMetrics(t *testing.T) (names []string) {
 	t.Helper()
-	declaration := regexp.MustCompile(`(?:[({]|Name: )"(nova[._][a-z0-9._]+)", `)
+	declaration := regexp.MustCompile(`(?:[({]|Name: )"(nova_[a-z0-9_]+)", `)
 	tree := os.DirFS("../../prod")
 	err := fs.WalkDir(tree, ".", func(file string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
@@ -154,7 +152,7 @@ func declaredMetrics(t *testing.T) (names []string) {
 		}
 		source, err := fs.ReadFile(tree, file)
 		for _, m := range declaration.FindAllSubmatch(source, -1) {
-			names = append(names, strings.ReplaceAll(string(m[1]), ".", "_"))
+			names = append(names, string(m[1]))
 		}
 		return err
 	})

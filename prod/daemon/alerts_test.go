@@ -94,10 +94,7 @@ func testMetricsAndAlerts(t *testing.T) {
 	ask("/records/x")
 	ask("/nowhere")
 
-	h, err := Metrics(tally, c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := Metrics(tally, c)
 	told(t, h, `nova_duty_duration_seconds_count{duty="settle"}`)
 	told(t, h, `nova_etcd_rows{kind="streams"} 4`)
 	text := told(t, h, "nova_backup_age_seconds", "nova_queue_backlog", "nova_damage_records", "nova_invariant_violations", "nova_star_replicas")

@@ -51,14 +51,6 @@ type Auditor struct {
 	err    error
 }
 
-// FetchCacheBytes returns the memory that the fetch cache of the newest auditor uses, or 0 if that has ended.
-func (c *Cluster) FetchCacheBytes() int64 {
-	if cache := c.auditing.fetchCache.Load(); cache != nil {
-		return cache.Used()
-	}
-	return 0
-}
-
 // StartAuditor starts an auditor. It runs until Close or Kill, or its machine
 // breaks a contract; Done says so.
 func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
@@ -82,7 +74,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 	cache.StageIn(staging)
 	a.host, err = c.AuditorHost(cfg.ID, AuditorParts{
 		Cache: cache, IsBehind: a.diary.IsBehind,
-		OnNote:         func(n core.Note) { a.diary.Note(n); c.auditing.note(a.diary.Process, n, a.diary.While) },
+		OnNote:         func(n core.Note) { a.diary.Note(n); c.Auditing.note(a.diary.Process, n, a.diary.While) },
 		OnAnswer:       func(e core.Effect, r core.Reply) { a.diary.Answered(e, r); pauses.answered(&e.Op, &r) },
 		BytesPerSecond: cfg.BytesPerSecond, RequestsPerSecond: cfg.RequestsPerSecond, DeletesPerSecond: cfg.DeletesPerSecond,
 	}, cfg.Tally, log)
@@ -96,16 +88,16 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		a.host.env.Dials.StagedBytes = shipped.StagedBytes(cfg.Cache, max(cfg.StagingBytes, cfg.PlannedStaging))
 	}
 	planWithin(&a.host.env.Dials, cfg.BytesPerSecond)
-	c.auditing.begin(a.diary)
+	c.Auditing.begin(a.diary)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel
 	c.running.add(ctx, "auditor "+cfg.ID)
-	c.auditing.fetchCache.Store(cache)
+	c.Auditing.fetchCache.Store(cache)
 	go func() {
 		defer close(a.done)
-		defer c.auditing.fetchCache.CompareAndSwap(cache, nil)
+		defer c.Auditing.fetchCache.CompareAndSwap(cache, nil)
 		defer staging.Close()
-		defer c.auditing.end(a.host.env.Process)
+		defer c.Auditing.end(a.host.env.Process)
 		// Beside it, what makes it prompt; a breach of the machine's contract ends that too.
 		watching, stop := context.WithCancel(ctx)
 		var watch sync.WaitGroup

@@ -5,10 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
-
-	"go.opentelemetry.io/otel/metric"
 
 	"nova/core"
 	"nova/core/backup"
@@ -152,29 +149,4 @@ func (c *Buckets) countRows(ctx context.Context, objects []string, abreast int) 
 		return n, append(problems, err.Error()), err
 	}
 	return n, problems, undecided
-}
-
-// backupMetrics are reported by auditors, unless no store answers or the format has no backups.
-func backupMetrics(m metric.Meter, c *Cluster) error {
-	age, err := m.Float64ObservableGauge("nova.backup.age", metric.WithUnit("s"), metric.WithDescription("time since the newest whole backup of the metastore began; infinite without one"))
-	if err != nil {
-		return err
-	}
-	interval, err := m.Float64ObservableGauge("nova.backup.interval", metric.WithUnit("s"), metric.WithDescription("the setting --backup-every"))
-	if err != nil {
-		return err
-	}
-	_, err = m.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
-		if len(c.auditing.all()) == 0 {
-			return nil
-		}
-		o.ObserveFloat64(interval, float64(c.Dials.BackupEvery)/1000)
-		if all, missing := c.Gate.Backups(ctx); len(all) > 0 {
-			o.ObserveFloat64(age, float64(max(WallClock()-all[0].Began, 0))/1000)
-		} else if missing {
-			o.ObserveFloat64(age, math.Inf(1))
-		}
-		return nil
-	}, age, interval)
-	return err
 }

@@ -39,7 +39,7 @@ func (b *backupTasks) newKeeper(e *core.Env, _ *slog.Logger) driver.StepFunc {
 	return func(t core.Turn) bool {
 		k.Size = b.c.pressure.Space().InUse
 		done := k.Step(t, e)
-		b.c.auditing.backupOvertaken.Store(k.Overtaken())
+		b.c.Auditing.backupOvertaken.Store(k.Overtaken())
 		b.report(takingBackups, k.Why)
 		b.report(copyingBackups, b.blame(k.Missed, "cannot be listed or written"))
 		b.report(pruningBackups, b.blame(k.Unpruned, "fails to list or to delete them: check its policy, and that it expires delete markers"))

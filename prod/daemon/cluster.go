@@ -103,7 +103,7 @@ type Cluster struct {
 	embedsMetastore bool // the metastore runs in this process
 
 	replications replications
-	auditing     auditing
+	Auditing     auditing
 	running      running
 	kept         inuse.Streams
 	pressure     pressure.Gauge

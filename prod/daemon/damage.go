@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"go.opentelemetry.io/otel/metric"
-
 	"nova/core"
 	"nova/core/admin"
 	"nova/core/duty"
@@ -17,7 +15,6 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/retry"
-	"nova/prod/driver"
 )
 
 // DamagedObject is a slot, or an object of a backup or the change log, whose copy is missing or
@@ -240,36 +237,4 @@ func (s *Session) awaitGiveUp(ctx context.Context, key string, since core.Ms) er
 			return fmt.Errorf("%w: the loss is accepted, and no auditor has given the records up yet: does one run? %w", ErrUndecided, errors.Join(err, ctx.Err()))
 		}
 	}
-}
-
-// damageMetrics are reported by auditors, while etcd answers.
-func damageMetrics(m metric.Meter, c *Cluster) error {
-	records, err := m.Int64ObservableGauge("nova.damage.records", metric.WithDescription("chunks of slots, and settled objects, with records that have no intact copy and are not given up: the same in every auditor"))
-	if err != nil {
-		return err
-	}
-	copies, err := m.Int64ObservableGauge("nova.damage.copies", metric.WithDescription("slots and objects of backups or the change log whose copy in some store is missing or damaged: the same in every auditor"))
-	if err != nil {
-		return err
-	}
-	violations, err := m.Int64ObservableGauge("nova.invariant.violations", metric.WithDescription("violations of the invariants that the last nova verify --report has found: the same in every auditor"))
-	if err != nil {
-		return err
-	}
-	_, err = m.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
-		if len(c.auditing.all()) == 0 || slices.Contains(c.incidents.Away(), driver.MetastoreAnswers) {
-			return nil
-		}
-		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
-		defer cancel()
-		if r, n, err := c.CountDamage(ctx); err == nil {
-			o.ObserveInt64(records, r)
-			o.ObserveInt64(copies, n)
-		}
-		if found, err := c.Violations(ctx); err == nil {
-			o.ObserveInt64(violations, found.Count)
-		}
-		return nil
-	}, records, copies, violations)
-	return err
 }

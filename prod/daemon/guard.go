@@ -2,12 +2,10 @@ package daemon
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"sync"
 	"time"
 
-	"go.opentelemetry.io/otel/metric"
 	"golang.org/x/time/rate"
 
 	"nova/core"
@@ -86,7 +84,7 @@ func (g *auditorGuard) hear(o *guard.Objection) {
 	if o == nil || o.Times == 0 {
 		return
 	}
-	g.host.tally.objections.Add(1)
+	g.host.tally.Objections.Add(1)
 	if g.logs.Allow() {
 		level := slog.LevelWarn
 		if o.Lasting {
@@ -103,7 +101,7 @@ func (g *auditorGuard) hear(o *guard.Objection) {
 }
 
 func (g *auditorGuard) setLasting(all []guard.Objection) {
-	g.host.tally.objectedJobs.Add(int64(len(all) - len(g.lasting)))
+	g.host.tally.ObjectedJobs.Add(int64(len(all) - len(g.lasting)))
 	g.lasting = all
 }
 
@@ -166,26 +164,4 @@ func (g *auditorGuard) writeIncident(ctx context.Context, o *guard.Objection) {
 	}
 	g.log.Info("an incident file is written", "name", name, "job", o.Job, "save", remedy.Command("nova incident get"))
 	g.publish(func() { g.written.Add(o) })
-}
-
-// Objections is how many attempts of jobs have met an objection of the guard.
-func (t *Tally) Objections() int64 { return t.objections.Load() }
-
-func guardMetrics(m metric.Meter, t *Tally) error {
-	observe := func(of func() int64) metric.Int64ObservableOption {
-		return metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
-			o.Observe(of())
-			return nil
-		})
-	}
-	_, err := m.Int64ObservableCounter("nova.auditor.guard.objections", observe(t.objections.Load),
-		metric.WithDescription("attempts of jobs to whose mutations the guard has objected"))
-	if err == nil {
-		_, err = m.Int64ObservableGauge("nova.auditor.guard.jobs", observe(t.objectedJobs.Load),
-			metric.WithDescription("jobs to which the guard has objected twice, and that have not succeeded since"))
-	}
-	if err != nil {
-		return fmt.Errorf("make the metrics of the guard: %w", err)
-	}
-	return nil
 }

@@ -84,13 +84,13 @@ func TestSeedsOfObjections(t *testing.T) {
 			g.Replied(e.Path, &reply)
 			time.Sleep(100 * time.Millisecond)
 		}
-		if counted := int(a.host.tally.Objections()); counted != attempts {
+		if counted := int(a.host.tally.Objections.Load()); counted != attempts {
 			c.Fatalf("%d objections count as %d", attempts, counted)
 		}
 		files, err := on.IncidentFiles(ctx)
 		lasts := mode == GuardReports || attempts > 4
-		if lasts && (a.host.tally.objectedJobs.Load() == 0 || (len(files) == 0) != refusesFiles.Load()) {
-			c.Fatalf("%d jobs are reported, in %d files: %v", a.host.tally.objectedJobs.Load(), len(files), err)
+		if lasts && (a.host.tally.ObjectedJobs.Load() == 0 || (len(files) == 0) != refusesFiles.Load()) {
+			c.Fatalf("%d jobs are reported, in %d files: %v", a.host.tally.ObjectedJobs.Load(), len(files), err)
 		}
 	}))
 }

@@ -2,14 +2,10 @@ package daemon
 
 import (
 	"context"
-	"fmt"
-
-	"go.opentelemetry.io/otel/metric"
 
 	"nova/core"
 	"nova/core/transcript"
 	"nova/prod/driver"
-	"nova/prod/journal"
 )
 
 // runMachine runs a root machine on a host, before the cluster's journal if it has one.
@@ -30,28 +26,4 @@ func (c *Cluster) runGuarded(ctx context.Context, h *host, b transcript.Begin, m
 		witness = c.Journal.Begin(b, m.State())
 	}
 	return h.driver.RunGuarded(ctx, m, witness, g)
-}
-
-// journalMetrics say how the journal fares, if there is one.
-func journalMetrics(m metric.Meter, j *journal.Journal) error {
-	if j == nil {
-		return nil
-	}
-	for _, c := range []struct {
-		name, what string
-		of         func(journal.Stats) int64
-	}{
-		{"nova.journal.turns", "turns of machines that were recorded", func(s journal.Stats) int64 { return s.Turns }},
-		{"nova.journal.dropped", "journal entries that were dropped because the writer fell behind", func(s journal.Stats) int64 { return s.Dropped }},
-		{"nova.journal.bytes", "bytes written to the journal", func(s journal.Stats) int64 { return s.Bytes }},
-	} {
-		_, err := m.Int64ObservableCounter(c.name, metric.WithDescription(c.what), metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
-			o.Observe(c.of(j.Stats()))
-			return nil
-		}))
-		if err != nil {
-			return fmt.Errorf("make metric %s: %w", c.name, err)
-		}
-	}
-	return nil
 }

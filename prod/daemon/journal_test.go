@@ -19,12 +19,9 @@ func testJournalMetrics(t *testing.T) {
 	c := cluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	scrape := func(name string) int64 {
+	sample := func(name string) int64 {
 		t.Helper()
-		h, err := Metrics(&Tally{}, c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		h := Metrics(&Tally{}, c)
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequestWithContext(ctx, "GET", "/metrics", nil))
 		m := regexp.MustCompile(`(?m)^` + name + ` (\d+)$`).FindStringSubmatch(w.Body.String())
@@ -37,7 +34,7 @@ func testJournalMetrics(t *testing.T) {
 		}
 		return n
 	}
-	if n := scrape("nova_journal_turns_total"); n != -1 {
+	if n := sample("nova_journal_turns_total"); n != -1 {
 		t.Errorf("without a journal, %d turns are recorded", n)
 	}
 	var err error
@@ -54,7 +51,7 @@ func testJournalMetrics(t *testing.T) {
 	if err := c.Journal.Flush(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if turns, dropped, bytes := scrape("nova_journal_turns_total"), scrape("nova_journal_dropped_total"), scrape("nova_journal_bytes_total"); turns < 2 || dropped != 0 || bytes < 100 {
+	if turns, dropped, bytes := sample("nova_journal_turns_total"), sample("nova_journal_dropped_total"), sample("nova_journal_bytes_total"); turns < 2 || dropped != 0 || bytes < 100 {
 		t.Errorf("%d turns, %d dropped, %d bytes", turns, dropped, bytes)
 	}
 	if err := s.Close(ctx); err != nil {

@@ -11,7 +11,6 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/prod/auditlog"
-	"nova/prod/roster"
 )
 
 // measures are how long things took in a process. The zero value is ready.
@@ -22,7 +21,7 @@ type measures struct {
 	refScans *prometheus.CounterVec
 	served   *prometheus.HistogramVec // requests of clients
 	unknown  prometheus.Counter       // headers of those
-	roster   *roster.Roster           // see NewRoster
+	others   []prometheus.Collector   // see Include
 }
 
 // durations are the bounds of all histograms, in seconds.
@@ -40,6 +39,17 @@ func (m *measures) ready() *measures {
 		m.unknown = prometheus.NewCounter(prometheus.CounterOpts{Name: "nova_http_unknown_headers_total", Help: "Request headers that begin with S2- and that Nova ignored; the log names them"})
 	})
 	return m
+}
+
+// Include adds metrics to Collectors. It must not run beside that.
+func (t *Tally) Include(more ...prometheus.Collector) {
+	t.measures.others = append(t.measures.others, more...)
+}
+
+// Collectors returns the histograms of the process, and the metrics that were included.
+func (t *Tally) Collectors() []prometheus.Collector {
+	m := t.measures.ready()
+	return append([]prometheus.Collector{m.requests, m.duties, m.refScans, m.served, m.unknown}, m.others...)
 }
 
 // answered measures an effect of a machine.

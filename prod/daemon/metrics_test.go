@@ -16,14 +16,11 @@ import (
 	"nova/prod/auditlog"
 )
 
-// scrape reads a process's metrics as Prometheus does: each line's value by its
+// scraped reads a process's metrics as Prometheus does: each line's value by its
 // name and labels.
-func scrape(t *testing.T, tally *Tally, c *Cluster) map[string]float64 {
+func scraped(t *testing.T, tally *Tally, c *Cluster) map[string]float64 {
 	t.Helper()
-	h, err := Metrics(tally, c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := Metrics(tally, c)
 	var w *httptest.ResponseRecorder
 	for { // until the queues have been counted
 		w = httptest.NewRecorder()
@@ -61,7 +58,7 @@ func exported(name, label, value string) string {
 // Spec RC12, SR25, TC10, TD16.
 func TestTheSpecificationsMetrics(t *testing.T) {
 	tally := &Tally{}
-	before := scrape(t, tally, nil)
+	before := scraped(t, tally, nil)
 	for i, x := range []struct {
 		name, label, value string
 		of                 core.NoteKind
@@ -84,7 +81,7 @@ func TestTheSpecificationsMetrics(t *testing.T) {
 			t.Errorf("%s is %v (%v) before anything happened", key, v, ok)
 		}
 		tally.AddNote(core.Note{Kind: x.of, N: int64(i + 2)})
-		after := scrape(t, tally, nil)
+		after := scraped(t, tally, nil)
 		if after[key] != float64(i+2) {
 			t.Errorf("%s is %v after %d of %s", key, after[key], i+2, x.of)
 		}
@@ -109,7 +106,7 @@ func TestQueueMetrics(t *testing.T) { synctest.Test(t, testQueueMetrics) }
 func testQueueMetrics(t *testing.T) {
 	c, stores := clusterOn(t, DefaultDials())
 	stores.AllowDamage()                            // The markers name nothing.
-	c.auditing.begin(&auditlog.Diary{Process: "a"}) // it holds every shard: no other is registered
+	c.Auditing.begin(&auditlog.Diary{Process: "a"}) // it holds every shard: no other is registered
 	m, err := c.metastore()
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +132,7 @@ func testQueueMetrics(t *testing.T) {
 	tally.AddNote(core.Note{Kind: core.NoteDutyRun, N: 1, Key: "reap"})
 	tally.AddNote(core.Note{Kind: core.NoteDutyBackoff, N: 1, Key: keys.DueReap(0, 1, "data/b/x")})
 	tally.AddNote(core.Note{Kind: core.NoteDutyParked, N: 1, Key: keys.DueTeardown(0, 1, 5, false)})
-	got := scrape(t, tally, c)
+	got := scraped(t, tally, c)
 	for _, x := range []struct {
 		key         string
 		least, most float64

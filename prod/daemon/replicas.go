@@ -2,14 +2,9 @@ package daemon
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
-
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/metric"
 
 	"nova/core"
 	"nova/core/format"
@@ -62,10 +57,19 @@ func (c *Base) inUse(stores []core.Store) []core.Store {
 	return slices.DeleteFunc(slices.Clone(stores), c.isRetired)
 }
 
+// Replicas implements Replication.
+func (r *replication) Replicas() (star string, count ReplicaCount, hasChain bool) {
+	chain := r.chain.Load()
+	if chain != nil {
+		count.Have, count.Configured = r.count(chain)
+	}
+	return r.star.id, count, chain != nil
+}
+
 // keep runs until the star ends.
 func (r *replication) keep() {
-	r.c.replications.add(r)
-	defer r.c.replications.remove(r)
+	r.c.replications.Add(r)
+	defer r.c.replications.Remove(r)
 	r.trials = map[core.Store]*storeTrial{}
 	for short := false; retry.Sleep(r.star.ctx, rejoinEvery) == nil; {
 		chain := r.chain.Load()
@@ -114,54 +118,4 @@ func (r *replication) findReturned(chain *starChain) (returned []core.Store) {
 		}
 	}
 	return returned
-}
-
-// replications are those of the stars that run in a process.
-type replications struct {
-	mu   sync.Mutex
-	list []*replication
-}
-
-func (l *replications) add(r *replication) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.list = append(l.list, r)
-}
-
-func (l *replications) remove(r *replication) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.list = slices.DeleteFunc(l.list, func(x *replication) bool { return x == r })
-}
-
-func (l *replications) all() []*replication {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.Clone(l.list)
-}
-
-// replicaMetrics say how many replicas the chain of each star of the process has.
-func replicaMetrics(m metric.Meter, c *Cluster) error {
-	have, err := m.Int64ObservableGauge("nova.star.replicas", metric.WithDescription("buckets to which the star writes each slot"))
-	if err != nil {
-		return fmt.Errorf("make metric nova.star.replicas: %w", err)
-	}
-	configured, err := m.Int64ObservableGauge("nova.star.replicas.configured", metric.WithDescription("buckets to which the star writes each slot when all answer"))
-	if err == nil {
-		_, err = m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
-			for _, r := range c.replications.all() {
-				if chain := r.chain.Load(); chain != nil {
-					star := metric.WithAttributes(attribute.String("star", r.star.id))
-					n, of := r.count(chain)
-					o.ObserveInt64(have, int64(n), star)
-					o.ObserveInt64(configured, int64(of), star)
-				}
-			}
-			return nil
-		}, have, configured)
-	}
-	if err != nil {
-		return fmt.Errorf("make metric nova.star.replicas.configured: %w", err)
-	}
-	return nil
 }

@@ -14,7 +14,7 @@ import (
 	"nova/prod/roster"
 )
 
-// NewRoster prepares the part of a process in the roster of its cluster, for package wiring. peers
+// NewRoster prepares the part of a process in the roster of its cluster. peers
 // carries its requests to other servers. The Metrics of t include the roster's from then on.
 func NewRoster(c *Cluster, t *Tally, name string, peers http.RoundTripper) (*roster.Roster, error) {
 	// Leases are renewed after a third of their time, so this one outlasts those of a killed process's stars.
@@ -23,7 +23,7 @@ func NewRoster(c *Cluster, t *Tally, name string, peers http.RoundTripper) (*ros
 		return nil, err
 	}
 	r := roster.New(roster.Config{ID: processName(name), Meta: c.meta, Session: session, Now: c.Now, Buckets: bucketProbe{c}, Peers: peers})
-	t.measures.roster = r
+	t.Include(r.Metrics()...)
 	return r, nil
 }
 

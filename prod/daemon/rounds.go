@@ -1,23 +1,12 @@
 package daemon
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"sync/atomic"
 
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/metric"
-
 	"nova/core"
 	"nova/core/plan"
-	"nova/prod/auditlog"
 )
-
-// RewritesOfLastDay sums the rewrites of all auditors, also of those that have ended.
-func RewritesOfLastDay(works []Work, now core.Ms) Rewrites {
-	return auditlog.RewritesOfLastDay(works, now)
-}
 
 var causes = [...]plan.Cause{plan.CauseQuota, plan.CauseMemory, plan.CauseStaging, plan.CauseBulk, plan.CauseRestart, plan.CauseDeletion}
 
@@ -33,16 +22,11 @@ func (r *roundTally) add(n core.Note) {
 	}
 }
 
-func roundMetrics(m metric.Meter, t *Tally) error {
-	observe := func(_ context.Context, o metric.Int64Observer) error {
-		for i, cause := range causes {
-			o.Observe(t.rounds[i].Load(), metric.WithAttributes(attribute.String("cause", string(cause))))
-		}
-		return nil
+// Rounds returns how many rounds of rewrites have begun early, for each cause.
+func (t *Tally) Rounds() map[plan.Cause]int64 {
+	all := map[plan.Cause]int64{}
+	for i, cause := range causes {
+		all[cause] = t.rounds[i].Load()
 	}
-	const name, what = "nova.auditor.rounds", "rounds of rewrites that began before the age cap, for the metastore's quota, its memory (also the rows that --take-over lets wait), the staging file, bulk slots, a restart or a deletion"
-	if _, err := m.Int64ObservableCounter(name, metric.WithDescription(what), metric.WithInt64Callback(observe)); err != nil {
-		return fmt.Errorf("make metric %s: %w", name, err)
-	}
-	return nil
+	return all
 }

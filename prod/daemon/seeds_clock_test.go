@@ -108,7 +108,7 @@ func TestSeedsOfAnUnprovenClock(t *testing.T) {
 			time.Sleep(time.Duration(stream.MaxAge)*time.Millisecond + margin)
 			judge("after the policy's time", true)
 			stream.first = stream.end
-			s.expect(tally.Objections() == 0, "the guard objects")
+			s.expect(tally.Objections.Load() == 0, "the guard objects")
 			return nil
 		}))
 	}))

@@ -179,7 +179,7 @@ func (s *clusterSeed) audit() {
 		time.Sleep(time.Second)
 		return a.Close(ctx)
 	}))
-	s.expect(config.Tally.Objections() == 0, "the guard objects")
+	s.expect(config.Tally.Objections.Load() == 0, "the guard objects")
 }
 
 // checkWidth requires that an auditor writes as many outputs at once as its budget finishes in a quarter of their grace.

@@ -179,9 +179,7 @@ func (s *clusterSeed) monitor() {
 			s.must(err)
 			server.Auditors = []*Auditor{a}
 		}
-		metrics, err := Metrics(tally, c)
-		s.must(err)
-		mux.Handle("/metrics", metrics)
+		mux.Handle("/metrics", Metrics(tally, c))
 		s.appendTo(ctx, star, s.addStream(ctx, session, star, serve.Spec{Bucket: "one"}))
 		time.Sleep(300 * time.Millisecond)
 		s.expect(get("/readyz").Code == 200, "%s", get("/readyz").Body)

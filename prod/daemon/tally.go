@@ -16,7 +16,10 @@ type Tally struct {
 	rounds   roundTally
 	measures measures
 
-	objections, objectedJobs atomic.Int64 // of the guards
+	// Objections counts the attempts of jobs to which a guard has objected.
+	Objections atomic.Int64
+	// ObjectedJobs counts the jobs to which a guard has objected twice, and that have not succeeded since.
+	ObjectedJobs atomic.Int64
 }
 
 type dutyTally struct{ runs, backoffs, parked atomic.Int64 }

@@ -85,9 +85,9 @@ func testRefusedDeletesShowInTheMetrics(t *testing.T) {
 	const age, failures = `nova_queue_oldest_age_seconds{queue="reap"}`, `nova_auditor_markers_back_total{queue="reap"}`
 	eventually(t, "a delete is refused", func() bool { return tally.Of(core.NoteDutyBackoff) > 0 })
 	time.Sleep(30 * time.Minute)
-	half := scrape(t, tally, c)
+	half := scraped(t, tally, c)
 	time.Sleep(30 * time.Minute)
-	whole := scrape(t, tally, c)
+	whole := scraped(t, tally, c)
 	if half[age] < 15*60 || whole[age] < half[age]+15*60 {
 		t.Errorf("the oldest age is %v s after half an hour, and %v s after an hour", half[age], whole[age])
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 // ReportUsage publishes etcd's growth and this process's S3 requests for nova status, until the
-// cluster is closed. Metrics calls it too; only the first call counts.
-func (c *Cluster) ReportUsage() {
+// cluster is closed. Only the first call starts that. The result is nil if the process does not report.
+func (c *Cluster) ReportUsage() *usage.Monitor {
 	c.usageOnce.Do(func() {
 		if c.looks {
 			return
@@ -21,8 +21,8 @@ func (c *Cluster) ReportUsage() {
 			c.Log.Warn("this process does not report its usage", "err", err)
 			return
 		}
-		c.usage = &usage.Monitor{Meta: c.meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Observed, Requests: c.s3.Requests, Stores: c.s3, CountsRows: func() bool { return len(c.auditing.all()) > 0 }}
-		c.usage.Reader, c.usage.BackupOvertaken = c, c.auditing.backupOvertaken.Load
+		c.usage = &usage.Monitor{Meta: c.meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Observed, Requests: c.s3.Requests, Stores: c.s3, CountsRows: c.Auditing.Any}
+		c.usage.Reader, c.usage.BackupOvertaken = c, c.Auditing.backupOvertaken.Load
 		c.usage.Versioned, c.usage.MetastoreDisk = c.versionedStores, c.pressure.MetastoreDisk
 		c.usage.MostWaitingRows = c.pressure.MostWaitingRows
 		c.usage.Waits = c.Memory.meters
@@ -34,10 +34,11 @@ func (c *Cluster) ReportUsage() {
 			_ = session.Close(ctx) // If this fails, the lease runs out.
 		})
 	})
+	return c.usage
 }
 
 // BasinUsage returns what counts this process's clients, and knows the usage of every basin: the
-// Usage of a api.Config. Other processes learn the counts through ReportUsage.
+// Usage of an api.Config. Other processes learn the counts through ReportUsage.
 func (c *Cluster) BasinUsage() *usage.Basins {
 	c.basinOnce.Do(func() {
 		measure := usage.Measurer(c)

@@ -16,6 +16,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/human"
 	"nova/internal/remedy"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 	"nova/prod/meta"
 )
@@ -165,7 +166,7 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	s.Usage.Partial = s.unread("the use of the metastore") || s.unread("live data and garbage")
 	s.Usage.addRows("spans", refs.spans)
 	s.Usage.addRows("catalog", refs.catalog)
-	s.Usage.explainRewrites(daemon.RewritesOfLastDay(works, s.At), &o.config)
+	s.Usage.explainRewrites(auditlog.RewritesOfLastDay(works, s.At), &o.config)
 	slices.Sort(s.Unread)
 	for q := range s.Duties {
 		s.Duties[q].follow(s.At, works, s.Auditors, s.Pauses, &ofGarbage.dials)

@@ -83,8 +83,7 @@ func TestAnAbortWithoutATimeGoesBySourceOrByTarget(t *testing.T) {
 
 func TestRefusalsByAClosedStreamAreCounted(t *testing.T) {
 	inBubble(t, func(c *cluster) {
-		metrics, err := daemon.Metrics(&daemon.Tally{}, nil)
-		must(c.t, err)
+		metrics := daemon.Metrics(&daemon.Tally{}, nil)
 		sample := func(name string) string {
 			w := httptest.NewRecorder()
 			metrics.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))

@@ -171,10 +171,7 @@ func TestCountingDoesNotWaitForEtcd(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer a.Kill()
-		metrics, err := daemon.Metrics(&daemon.Tally{}, c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		metrics := daemon.Metrics(&daemon.Tally{}, c)
 		took := func(what string, most time.Duration, do func()) {
 			r.net.begin(metastoreSilent, forGood)
 			end := time.AfterFunc(time.Minute, func() { r.net.endAll(metastoreSilent) })

@@ -227,7 +227,7 @@ func TestTheAgeOfBackups(t *testing.T) {
 		c := must(daemon.Open(ctx, config))
 		defer c.Close()
 		defer must(c.StartAuditor(daemon.AuditorConfig{ID: "idle"})).Kill()
-		metrics := must(daemon.Metrics(&daemon.Tally{}, c))
+		metrics := daemon.Metrics(&daemon.Tally{}, c)
 		ageAfter := func(wait time.Duration) (seconds float64) { // 0: it is not reported
 			time.Sleep(wait)
 			w := httptest.NewRecorder()

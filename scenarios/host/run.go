@@ -279,7 +279,7 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *serve
 	r.net.end(earlier...)
 	p.serves.Store(true)
 	defer func() {
-		if jobs := parts.Tally.Objections(); jobs > 0 {
+		if jobs := parts.Tally.Objections.Load(); jobs > 0 {
 			r.s.blame(fmt.Sprintf("the guard of %s has objected to %d jobs, which the log names", p.name, jobs))
 		}
 	}()

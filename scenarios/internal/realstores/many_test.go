@@ -103,8 +103,7 @@ func TestNothingFrequentVisitsAllStreams(t *testing.T) {
 	auditor, err := cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
 	b.must(err)
 	defer func() { _ = auditor.Close(b.ctx) }()
-	metrics, err := daemon.Metrics(&daemon.Tally{}, cluster)
-	b.must(err)
+	metrics := daemon.Metrics(&daemon.Tally{}, cluster)
 	visitsFew("a start or a scrape", func() bool {
 		w := httptest.NewRecorder()
 		metrics.ServeHTTP(w, httptest.NewRequestWithContext(b.ctx, "GET", "/metrics", nil))
