@@ -9,7 +9,7 @@ import (
 
 	"nova/internal/testkit/poll"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/admin/verify"
 )
 
 // Spec B1: Two clusters on the same buckets, with stars of the same name: the second is refused, by
@@ -45,7 +45,7 @@ func TestTwoClustersOnOneBucket(t *testing.T) {
 	does("second\n", 0, "appended 1 record,", "stream", "append", "x", "--server", at[0])
 	for _, where := range [][]string{on, second} { // the auditors settle what they see
 		poll.Within(2*time.Minute).Until(t, "the auditors have settled all", func() bool {
-			var v daemon.Verdict
+			var v verify.Verdict
 			out, err := command(t, append([]string{"verify", "--quick", "--json"}, where...)...).Output()
 			if err != nil || json.Unmarshal(out, &v) != nil {
 				t.Fatalf("nova verify: %v\n%s", err, out)

@@ -21,6 +21,7 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/journal"
+	"nova/prod/star/records"
 	"nova/sim/replay"
 )
 
@@ -49,7 +50,7 @@ func filmed(t *testing.T) (dir string) {
 			t.Fatal(err)
 		}
 	}
-	s, err := on.NewSession(nil)
+	s, err := daemon.NewSession(on, nil)
 	do(err)
 	take := func(star *daemon.Star, id uint64) {
 		t.Helper()
@@ -63,7 +64,7 @@ func filmed(t *testing.T) (dir string) {
 			do(err)
 		}
 	}
-	first, err := on.StartStar(daemon.StarConfig{ID: "first"})
+	first, err := daemon.StartStar(on, daemon.StarConfig{ID: "first"})
 	do(err)
 	kept, err := s.Create(ctx, serve.Spec{Bucket: "b", Name: "kept"})
 	do(err)
@@ -71,11 +72,11 @@ func filmed(t *testing.T) (dir string) {
 	do(err)
 	take(first, kept)
 	first.Kill()
-	second, err := on.StartStar(daemon.StarConfig{ID: "second"})
+	second, err := daemon.StartStar(on, daemon.StarConfig{ID: "second"})
 	do(err)
 	take(second, kept)
 	take(second, lost)
-	auditor, err := on.StartAuditor(daemon.AuditorConfig{ID: "auditor"})
+	auditor, err := daemon.StartAuditor(on, daemon.AuditorConfig{ID: "auditor"})
 	do(err)
 	for {
 		n, err := s.Unsettled(ctx, kept)
@@ -86,21 +87,21 @@ func filmed(t *testing.T) (dir string) {
 		time.Sleep(20 * time.Millisecond)
 	}
 	do(s.Delete(ctx, lost))
-	records := 0
-	_, err = s.Read(ctx, kept, 0, 0, func(r *daemon.Record) error {
-		if records++; !strings.HasPrefix(string(r.Body), secret) {
+	theRecords := 0
+	_, err = s.Read(ctx, kept, 0, 0, func(r *records.Record) error {
+		if theRecords++; !strings.HasPrefix(string(r.Body), secret) {
 			return fmt.Errorf("record %d is %q", r.SeqNum, r.Body)
 		}
 		return nil
 	})
 	do(err)
-	if records != 40 {
-		t.Fatalf("read %d records", records)
+	if theRecords != 40 {
+		t.Fatalf("read %d records", theRecords)
 	}
 	do(s.SetPolicy(ctx, kept, 3_600_000, format.Timestamps{}))
 	_, err = s.Trim(ctx, kept, 1)
 	do(err)
-	_, _, err = s.Decommission(ctx, admin.Order{Star: "first"}, nil) // as far as it goes
+	_, _, err = daemon.Decommission(ctx, s.Cluster, admin.Order{Star: "first"}, nil) // as far as it goes
 	do(err)
 	do(second.Close(ctx))
 	do(auditor.Close(ctx))

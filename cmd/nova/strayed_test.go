@@ -14,7 +14,7 @@ import (
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/poll"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/admin/verify"
 	"nova/prod/embedded"
 )
 
@@ -138,7 +138,7 @@ func TestAnAuditorWhoseStoreStrays(t *testing.T) {
 	p.lead(home)
 
 	poll.Within(5*time.Minute).Until(t, "the auditor goes on", func() bool {
-		var v daemon.Verdict
+		var v verify.Verdict
 		if out := run("", with(home, "verify", "--json")...); json.Unmarshal([]byte(out), &v) != nil {
 			t.Fatal(out)
 		}

@@ -19,8 +19,8 @@ const (
 // allowance is the memory of one batch of an answer. It grows with the records, up to a fair share.
 type allowance struct {
 	pool   *budget.Pool
-	shares int64 // see budget.Loan.TryGrow
-	loan   *budget.Loan
+	shares int64 // see budget.Reservation.TryGrow
+	loan   *budget.Reservation
 	used   int64
 }
 

@@ -105,7 +105,7 @@ func (s *sender) awaitUnpacked(body []byte, e s2.Encoding) error {
 // that can come, so that half-received bodies cannot wait for each other.
 func (s *sender) charge(n, most int64) error {
 	if s.arriving == nil {
-		s.arriving = s.bodies.NewLoan(s.ctx)
+		s.arriving = s.bodies.NewReservation(s.ctx)
 	}
 	if s.arriving.TryExtend(n) {
 		return nil
@@ -242,7 +242,7 @@ func (s *sender) readLines(body io.Reader, h http.Header, m s2.Media) *lineBatch
 // roomForHeaders waits for the memory to decode a line with many headers. It is an s2.Room.
 func (s *sender) roomForHeaders(bytes int) error {
 	if s.decoding == nil {
-		s.decoding = s.requests.NewLoan(s.ctx)
+		s.decoding = s.requests.NewReservation(s.ctx)
 	}
 	return refusedFor("memory for appends", s.decoding.Extend(s.ctx, s.decoding.Bytes()+int64(bytes)))
 }

@@ -262,7 +262,7 @@ func (s *seed) stop() {
 // takeMemory empties one pool of each server for a while.
 func (s *seed) takeMemory() {
 	kind := s.Below("pool", 6)
-	var loans []*budget.Loan
+	var loans []*budget.Reservation
 	for _, v := range s.servers {
 		pool := *v.pools()[kind]
 		if all := pool.TryBorrow(context.Background(), 1, 0); all != nil {

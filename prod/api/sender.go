@@ -42,10 +42,10 @@ type sender struct {
 	windows          *windows      // nil unless the connection is HTTP/2
 	address          string        // of the client's connection
 
-	base     *budget.Loan // of a session or of lines, for as long as the request takes
-	arriving *budget.Loan // of bodies: the bytes that have come of a body, a frame or a long line
-	decoding *budget.Loan // of requests: a whole batch, until it is appended
-	unmoved  int          // bytes since the last move
+	base     *budget.Reservation // of a session or of lines, for as long as the request takes
+	arriving *budget.Reservation // of bodies: the bytes that have come of a body, a frame or a long line
+	decoding *budget.Reservation // of requests: a whole batch, until it is appended
+	unmoved  int                 // bytes since the last move
 
 	unhook []func() (called bool)
 	done   context.CancelFunc

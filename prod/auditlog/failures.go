@@ -14,7 +14,7 @@ type Failure struct {
 }
 
 // SetFailure notes why something fails, or with "" that it does not. It reports whether that is new.
-func (d *Diary) SetFailure(what, why string) (changed bool) {
+func (d *Log) SetFailure(what, why string) (changed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch i := slices.IndexFunc(d.failures, func(f Failure) bool { return f.What == what }); {

@@ -15,7 +15,7 @@ type Objection struct {
 }
 
 // SetObjections replaces the objections on the first page.
-func (d *Diary) SetObjections(all Objections) {
+func (d *Log) SetObjections(all Objections) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.objections, d.changed = all, true

@@ -54,7 +54,7 @@ func RewritesOfLastDay(works []Work, now core.Ms) (sum Rewrites) {
 }
 
 // noteRewrite counts a note, if it is of a new object or of the beginning of a round.
-func (d *Diary) noteRewrite(n core.Note) {
+func (d *Log) noteRewrite(n core.Note) {
 	var r Rewrites
 	switch {
 	case n.Kind == core.NoteSettleOutput:
@@ -71,7 +71,7 @@ func (d *Diary) noteRewrite(n core.Note) {
 }
 
 // addRewrites also forgets the hours that are too old. d.mu is held.
-func (d *Diary) addRewrites(of RewritesOfHour) {
+func (d *Log) addRewrites(of RewritesOfHour) {
 	if i := slices.IndexFunc(d.rewrites, func(h RewritesOfHour) bool { return h.Began == of.Began }); i >= 0 {
 		d.rewrites[i].add(of.Rewrites)
 		return
@@ -82,7 +82,7 @@ func (d *Diary) addRewrites(of RewritesOfHour) {
 
 // inheritRewrites takes over the counts of the auditor's previous process, whose page this one replaces. If the
 // page cannot be read before it is replaced, those counts are lost.
-func (d *Diary) inheritRewrites(ctx context.Context) {
+func (d *Log) inheritRewrites(ctx context.Context) {
 	if d.inherited {
 		return
 	}
@@ -104,7 +104,7 @@ func (d *Diary) inheritRewrites(ctx context.Context) {
 }
 
 // lastDay returns the counts for the first page.
-func (d *Diary) lastDay(ctx context.Context) []RewritesOfHour {
+func (d *Log) lastDay(ctx context.Context) []RewritesOfHour {
 	d.inheritRewrites(ctx)
 	d.mu.Lock()
 	defer d.mu.Unlock()

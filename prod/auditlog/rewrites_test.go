@@ -15,8 +15,8 @@ import (
 // Auditor a restarts every seven hours. Auditor b ends after the first day.
 func TestTheRewritesOfADayOutliveRestarts(t *testing.T) {
 	book, now := &notebook{map[string]string{}}, 1000*day
-	start := func(name string) *Diary {
-		return &Diary{auditor: name, Process: fmt.Sprint(name, now), meta: book, now: func() core.Ms { return now }}
+	start := func(name string) *Log {
+		return &Log{auditor: name, Process: fmt.Sprint(name, now), meta: book, now: func() core.Ms { return now }}
 	}
 	a, b := start("a"), start("b")
 	for h := range 40 {

@@ -60,7 +60,7 @@ type seed struct {
 	*steptest.Case
 	table     *memstores.Table
 	down      bool
-	diary     *Diary
+	diary     *Log
 	number    uint64
 	deleted   map[deletion]bool // true: the log must have it
 	unwritten []deletion
@@ -210,7 +210,7 @@ func (s *seed) checkDeletions() {
 func TestSeedsOfBacklogs(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		book := &notebook{map[string]string{}}
-		d := &Diary{auditor: "a", meta: book, pause: countEvery, now: wallClock}
+		d := &Log{auditor: "a", meta: book, pause: countEvery, now: wallClock}
 		for q := range d.work {
 			d.work[q].trend.passEnded = time.Now()
 		}

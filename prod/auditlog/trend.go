@@ -70,7 +70,7 @@ func (t *trend) add(due int64, half int) Growth {
 
 // FollowBacklogs counts the due markers of the slow queues, until ctx ends. Retention leaves the
 // deletion of empty streams to stars, so it is also slow while starsLate reports that they lag.
-func (d *Diary) FollowBacklogs(ctx context.Context, count func(context.Context, keys.Queue) (int64, error), starsLate func(context.Context) bool) {
+func (d *Log) FollowBacklogs(ctx context.Context, count func(context.Context, keys.Queue) (int64, error), starsLate func(context.Context) bool) {
 	tick := time.NewTicker(countEvery)
 	defer tick.Stop()
 	var counts [keys.Queues]streak.Failures
@@ -100,7 +100,7 @@ func (d *Diary) FollowBacklogs(ctx context.Context, count func(context.Context, 
 }
 
 // slowQueues also forgets the counts of the other queues.
-func (d *Diary) slowQueues() (slow []keys.Queue) {
+func (d *Log) slowQueues() (slow []keys.Queue) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for q := range keys.Queue(keys.Queues) {
@@ -116,14 +116,14 @@ func (d *Diary) slowQueues() (slow []keys.Queue) {
 }
 
 // Grown is Growth.Grown of a queue.
-func (d *Diary) Grown(q keys.Queue) int64 {
+func (d *Log) Grown(q keys.Queue) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.work[q].Grown
 }
 
 // IsBehind reports whether some duty has a backlog that has grown, or is old.
-func (d *Diary) IsBehind() bool {
+func (d *Log) IsBehind() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for q := range d.work {

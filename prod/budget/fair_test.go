@@ -43,7 +43,7 @@ func TestHalfReceivedBodiesAllFinish(t *testing.T) {
 		var uploads sync.WaitGroup
 		for range 50 {
 			uploads.Go(func() {
-				l := p.NewLoan(t.Context())
+				l := p.NewReservation(t.Context())
 				defer l.Return()
 				for n := int64(Small); n <= whole; n += Small {
 					if !l.TryExtend(n) && l.Extend(Within(t.Context(), MaxWait), whole) != nil || p.UsedBytes() > common {

@@ -65,7 +65,7 @@ type Pool struct {
 	mu sync.Mutex
 	// The common part is overdrawn only by Loan.Resize, or by one loan that could never fit otherwise.
 	common, reserve part
-	optional        map[*Loan]struct{} // whose holders have not been asked for them yet
+	optional        map[*Reservation]struct{} // whose holders have not been asked for them yet
 
 	waiting, waitingSmall []*request // each in order of arrival
 	arrivals              uint64
@@ -77,7 +77,7 @@ type Pool struct {
 // part is the common part of a pool, or its reserve.
 type part struct {
 	size, taken int64
-	loans       []*Loan // each at its Loan.index
+	loans       []*Reservation // each at its Loan.index
 }
 
 func (p *part) free() int64 { return p.size - p.taken }
@@ -90,7 +90,7 @@ func New(o Options) *Pool {
 		reserve = 0
 	}
 	return &Pool{
-		options: o, optional: map[*Loan]struct{}{},
+		options: o, optional: map[*Reservation]struct{}{},
 		common:  part{size: o.Size - reserve},
 		reserve: part{size: reserve},
 	}
@@ -105,7 +105,7 @@ func NewLasting(size int64) *Pool { return New(Options{Size: size, Lasting: true
 
 // request is somebody who waits until a loan has at least least bytes.
 type request struct {
-	loan        *Loan
+	loan        *Reservation
 	least, most int64
 	small       bool // it may use the reserve
 	arrival     uint64
@@ -115,18 +115,18 @@ type request struct {
 // Borrow waits until at least least bytes are free, and takes up to most: the fuller the pool,
 // the fewer, so that many find something. A loan that is larger than the pool is granted
 // when no other stands. Borrow fails with the cause of ctx's end, or with ErrBusy.
-func (p *Pool) Borrow(ctx context.Context, least, most int64) (*Loan, error) {
-	return p.obtain(ctx, request{loan: p.NewLoan(ctx), least: least, most: most})
+func (p *Pool) Borrow(ctx context.Context, least, most int64) (*Reservation, error) {
+	return p.obtain(ctx, request{loan: p.NewReservation(ctx), least: least, most: most})
 }
 
 // BorrowSmall is Borrow for a request that needs n bytes in all. Up to Small, it may use the reserve.
-func (p *Pool) BorrowSmall(ctx context.Context, n int64) (*Loan, error) {
-	return p.obtain(ctx, request{loan: p.NewLoan(ctx), least: n, most: n, small: n <= Small})
+func (p *Pool) BorrowSmall(ctx context.Context, n int64) (*Reservation, error) {
+	return p.obtain(ctx, request{loan: p.NewReservation(ctx), least: n, most: n, small: n <= Small})
 }
 
 // TryBorrow is Borrow for those who can do without: nil if they would have to wait.
-func (p *Pool) TryBorrow(ctx context.Context, least, most int64) *Loan {
-	r := request{loan: p.NewLoan(ctx), least: least, most: most}
+func (p *Pool) TryBorrow(ctx context.Context, least, most int64) *Reservation {
+	r := request{loan: p.NewReservation(ctx), least: least, most: most}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.grantAtOnce(&r) {
@@ -135,12 +135,12 @@ func (p *Pool) TryBorrow(ctx context.Context, least, most int64) *Loan {
 	return r.loan
 }
 
-// NewLoan returns a loan without bytes, for Loan.Extend.
-func (p *Pool) NewLoan(ctx context.Context) *Loan {
+// NewReservation returns a loan without bytes, for Loan.Extend.
+func (p *Pool) NewReservation(ctx context.Context) *Reservation {
 	if p.options.Lasting {
-		return &Loan{pool: p}
+		return &Reservation{pool: p}
 	}
-	return &Loan{pool: p, holder: holderOf(ctx)}
+	return &Reservation{pool: p, holder: holderOf(ctx)}
 }
 
 // UsedBytes is how many bytes are lent.
@@ -158,7 +158,7 @@ func (p *Pool) FreeBytes() int64 {
 }
 
 // obtain grants a request, at once or after a wait.
-func (p *Pool) obtain(ctx context.Context, wanted request) (*Loan, error) {
+func (p *Pool) obtain(ctx context.Context, wanted request) (*Reservation, error) {
 	p.mu.Lock()
 	if p.grantAtOnce(&wanted) {
 		p.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 )
 
 // take takes from a pool that must have enough.
-func take(t *testing.T, ctx context.Context, p *Pool, least, most int64) *Loan {
+func take(t *testing.T, ctx context.Context, p *Pool, least, most int64) *Reservation {
 	t.Helper()
 	c, err := p.Borrow(ctx, least, most)
 	if err != nil {

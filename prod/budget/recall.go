@@ -138,7 +138,7 @@ func (p *Pool) recallSilent() {
 	if len(p.waitingSmall) > 0 {
 		parts = append(parts, &p.reserve)
 	}
-	var silent []*Loan
+	var silent []*Reservation
 	var held int64
 	for _, in := range parts {
 		for _, l := range in.loans {
@@ -152,7 +152,7 @@ func (p *Pool) recallSilent() {
 	if moving && held < p.common.size/4 {
 		return
 	}
-	slices.SortFunc(silent, func(a, b *Loan) int { return cmp.Compare(b.bytes, a.bytes) })
+	slices.SortFunc(silent, func(a, b *Reservation) int { return cmp.Compare(b.bytes, a.bytes) })
 	for _, l := range silent {
 		if shortfall <= 0 {
 			return

@@ -74,7 +74,7 @@ func (s *holders) drawHolder() func() error {
 	return func() (err error) {
 		defer cancel()
 		defer done()
-		var loan *Loan
+		var loan *Reservation
 		s.counted(&s.waiting, func() {
 			if isSmall {
 				loan, err = s.pool.BorrowSmall(ctx, first)

@@ -45,7 +45,7 @@ type seed struct {
 type borrower struct {
 	ctx      context.Context
 	done     func()
-	loan     *Loan // nil while it waits
+	loan     *Reservation // nil while it waits
 	least    int64
 	moved    time.Time
 	recalled bool

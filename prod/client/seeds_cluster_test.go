@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/api"
@@ -69,7 +70,7 @@ func (t caseTB) Errorf(format string, args ...any) { t.c.Errorf(format, args...)
 
 // useStores takes an empty metastore, and a bucket with some objects.
 func (cl *cluster) useStores(objects map[string]string) {
-	dials := daemon.DefaultDials()
+	dials := shipped.Dials()
 	dials.Shards = 1
 	cl.meta = memstores.Start(caseTB{c: cl.Case}, dials)
 	cl.meta.AllowDamage() // Its judge does not see the bucket.

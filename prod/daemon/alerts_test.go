@@ -21,6 +21,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
 )
@@ -52,16 +53,16 @@ func TestMetricsAndAlerts(t *testing.T) {
 }
 
 func testMetricsAndAlerts(t *testing.T) {
-	c, _ := clusterOn(t, memstores.ForLongWaits(DefaultDials()))
+	c, _ := clusterOn(t, memstores.ForLongWaits(shipped.Dials()))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 	defer cancel()
-	tally := &Tally{}
+	tally := &Counters{}
 	stop := NewShutdown(c.Log)
-	a, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally})
+	a, err := StartAuditor(c, AuditorConfig{ID: "a", Counters: tally})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := c.NewSession(tally)
+	s, err := NewSession(c, tally)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +70,7 @@ func testMetricsAndAlerts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	star, err := c.StartStar(StarConfig{ID: "s", Tally: tally})
+	star, err := StartStar(c, StarConfig{ID: "s", Counters: tally})
 	if err != nil {
 		t.Fatal(err)
 	}

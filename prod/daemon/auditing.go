@@ -16,7 +16,7 @@ type auditing struct {
 	mu        sync.Mutex
 	processes []string
 	oldest    map[string]*[keys.Queues]auditlog.Overdue // of each process
-	diaries   map[string]*auditlog.Diary
+	diaries   map[string]*auditlog.Log
 
 	backupOvertaken atomic.Bool                  // by compaction, at the last attempt
 	fetchCache      atomic.Pointer[driver.Cache] // of the newest auditor, while it runs
@@ -52,14 +52,14 @@ func (a *auditing) grownOf(q keys.Queue) (grown int64) {
 	return grown
 }
 
-func (a *auditing) begin(diary *auditlog.Diary) {
+func (a *auditing) begin(diary *auditlog.Log) {
 	process := diary.Process
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.processes = append(a.processes, process)
 	if a.oldest == nil {
 		a.oldest = map[string]*[keys.Queues]auditlog.Overdue{}
-		a.diaries = map[string]*auditlog.Diary{}
+		a.diaries = map[string]*auditlog.Log{}
 	}
 	a.diaries[process] = diary
 	a.oldest[process] = &[keys.Queues]auditlog.Overdue{}

@@ -38,14 +38,14 @@ type AuditorConfig struct {
 	// IdleBackupEvery replaces Dials.BackupEvery while the auditors have no work; 0 never does.
 	IdleBackupEvery time.Duration
 	Guard           GuardMode // "" is GuardRefuses
-	Tally           *Tally    // may be shared; nil makes one
+	Counters        *Counters // may be shared; nil makes one
 }
 
 // Auditor runs the eight duties in this process.
 type Auditor struct {
 	id     string
-	host   *host
-	diary  *auditlog.Diary
+	host   *Host
+	diary  *auditlog.Log
 	cancel context.CancelCauseFunc
 	done   chan struct{}
 	err    error
@@ -53,7 +53,7 @@ type Auditor struct {
 
 // StartAuditor starts an auditor. It runs until Close or Kill, or its machine
 // breaks a contract; Done says so.
-func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
+func StartAuditor(c *Cluster, cfg AuditorConfig) (*Auditor, error) {
 	if err := c.CheckHome(); err != nil {
 		return nil, fmt.Errorf("start an auditor: %w", err)
 	}
@@ -77,7 +77,7 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		OnNote:         func(n core.Note) { a.diary.Note(n); c.Auditing.note(a.diary.Process, n, a.diary.While) },
 		OnAnswer:       func(e core.Effect, r core.Reply) { a.diary.Answered(e, r); pauses.answered(&e.Op, &r) },
 		BytesPerSecond: cfg.BytesPerSecond, RequestsPerSecond: cfg.RequestsPerSecond, DeletesPerSecond: cfg.DeletesPerSecond,
-	}, cfg.Tally, log)
+	}, cfg.Counters, log)
 	if err != nil {
 		staging.Close()
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
@@ -106,14 +106,14 @@ func (c *Cluster) StartAuditor(cfg AuditorConfig) (*Auditor, error) {
 		watch.Go(func() {
 			a.diary.FollowBacklogs(watching, dueCounter(c, a.diary.Process), starsLate(c, a.diary.Process))
 		})
-		watch.Go(func() { c.keepBackups(watching, a.host, a.diary, cfg.IdleBackupEvery, log) })
+		watch.Go(func() { keepBackups(watching, c, a.host, a.diary, cfg.IdleBackupEvery, log) })
 		watch.Go(func() { pauses.keep(watching, c, log) })
 		for _, store := range c.storeNames() {
 			watch.Go(func() { c.watchBucket(watching, store) })
 		}
 		var guarded *auditorGuard
 		if cfg.Guard != GuardOff {
-			guarded = c.newGuard(cfg.Guard, a, log)
+			guarded = newGuard(c, cfg.Guard, a, log)
 			watch.Go(func() { guarded.writeIncidents(watching) })
 		}
 		defer watch.Wait()
@@ -160,6 +160,12 @@ func newStaging(cfg *AuditorConfig, log *slog.Logger) *driver.Staging {
 	}
 	return staging
 }
+
+// Name is the name that the auditor was given.
+func (a *Auditor) Name() string { return a.id }
+
+// Process names this start of the auditor, as its registration does.
+func (a *Auditor) Process() string { return a.host.env.Process }
 
 // Done is closed when the auditor has ended; Err then says why.
 func (a *Auditor) Done() <-chan struct{} { return a.done }

@@ -20,48 +20,48 @@ type Backlog struct {
 	Parked int64   // markers that failed for good
 }
 
-// Backlog reads the backlog of a queue.
-func (c *Metadata) Backlog(ctx context.Context, q keys.Queue) (Backlog, error) {
+// BacklogOf reads the backlog of a queue.
+func BacklogOf(ctx context.Context, c *Metadata, q keys.Queue) (Backlog, error) {
 	all := make([]int, c.Dials.Shards)
 	for shard := range all {
 		all[shard] = shard
 	}
 	if q != keys.Retention {
-		return c.backlogOf(ctx, q, all, anyTime)
+		return backlogIn(ctx, c, q, all, anyTime)
 	}
 	census, err := usage.TakeCensus(ctx, c)
 	if err != nil {
 		return Backlog{}, fmt.Errorf("count the streams: %w", err)
 	}
 	if census.Large() { // Each stream may have a marker, and etcd would visit all to find the first.
-		return c.backlogOf(ctx, q, all, nextMinute)
+		return backlogIn(ctx, c, q, all, nextMinute)
 	}
-	return c.backlogOf(ctx, q, all, anyTime)
+	return backlogIn(ctx, c, q, all, anyTime)
 }
 
-// How far ahead backlogOf looks for the next marker.
+// How far ahead backlogIn looks for the next marker.
 const (
 	onlyDue    core.Ms = 0
 	nextMinute core.Ms = 60_000
 	anyTime    core.Ms = 1 << 62
 )
 
-// backlogOf reads the backlog of some shards of a queue.
-func (c *Metadata) backlogOf(ctx context.Context, q keys.Queue, shards []int, ahead core.Ms) (b Backlog, err error) {
+// backlogIn reads the backlog of some shards of a queue.
+func backlogIn(ctx context.Context, c *Metadata, q keys.Queue, shards []int, ahead core.Ms) (b Backlog, err error) {
 	now := WallClock()
 	grace := core.Ms(0)
 	if q == keys.Orphan {
 		grace = c.Dials.OrphanGrace
 	}
 	for _, shard := range shards {
-		parked, err := c.meta.Count(ctx, rangeStart(keys.ParkedRange(q, shard)), rangeEnd(keys.ParkedRange(q, shard)))
+		parked, err := c.Meta.Count(ctx, rangeStart(keys.ParkedRange(q, shard)), rangeEnd(keys.ParkedRange(q, shard)))
 		if err != nil {
 			return b, fmt.Errorf("count the parked markers of queue %s: %w", q, err)
 		}
 		b.Parked += parked
 		_, end := keys.DrainRange(q, shard, now-grace+ahead)
 		from, ripe := keys.DrainRange(q, shard, now-grace)
-		first, err := c.meta.Rows(ctx, 0, from, end, 1)
+		first, err := c.Meta.Rows(ctx, 0, from, end, 1)
 		if err != nil {
 			return b, fmt.Errorf("find the oldest marker of queue %s: %w", q, err)
 		}
@@ -74,7 +74,7 @@ func (c *Metadata) backlogOf(ctx context.Context, q keys.Queue, shards []int, ah
 			}
 			continue
 		}
-		n, err := c.meta.Count(ctx, from, ripe)
+		n, err := c.Meta.Count(ctx, from, ripe)
 		if err != nil {
 			return b, fmt.Errorf("count the markers of queue %s: %w", q, err)
 		}
@@ -85,7 +85,7 @@ func (c *Metadata) backlogOf(ctx context.Context, q keys.Queue, shards []int, ah
 	}
 	if q == keys.Retention && slices.Contains(shards, hintsShard) {
 		from, end := keys.EmptyHintsRange()
-		hints, err := c.meta.Count(ctx, from, end)
+		hints, err := c.Meta.Count(ctx, from, end)
 		if err != nil {
 			return b, fmt.Errorf("count the empty streams that stars are to delete: %w", err)
 		}
@@ -102,7 +102,7 @@ func rangeEnd(_, end string) string    { return end }
 
 // heldShards is the shards that some auditors of this process hold. Each process tells the
 // backlog of its own shards, so that the sum over all processes is the cluster's.
-func (c *Metadata) heldShards(ctx context.Context, here []string) (held []int, err error) {
+func heldShards(ctx context.Context, c *Metadata, here []string) (held []int, err error) {
 	var registered []string
 	from, end := keys.AuditorsRange()
 	if _, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
@@ -128,11 +128,11 @@ func dueCounter(c *Cluster, process string) func(context.Context, keys.Queue) (i
 	return func(ctx context.Context, q keys.Queue) (int64, error) {
 		ctx, cancel := context.WithTimeout(ctx, countWithin)
 		defer cancel()
-		held, err := c.heldShards(ctx, []string{process})
+		held, err := heldShards(ctx, c.Metadata, []string{process})
 		if err != nil {
 			return 0, err
 		}
-		b, err := c.backlogOf(ctx, q, held, onlyDue)
+		b, err := backlogIn(ctx, c.Metadata, q, held, onlyDue)
 		return b.Due, err
 	}
 }
@@ -144,10 +144,10 @@ const countWithin = 30 * time.Second
 func HeldBacklogs(ctx context.Context, c *Metadata, processes []string) (queues [keys.Queues]Backlog, err error) {
 	ctx, cancel := context.WithTimeout(ctx, countWithin)
 	defer cancel()
-	held, err := c.heldShards(ctx, processes)
+	held, err := heldShards(ctx, c, processes)
 	for q := range queues {
 		if err == nil {
-			queues[q], err = c.backlogOf(ctx, keys.Queue(q), held, onlyDue)
+			queues[q], err = backlogIn(ctx, c, keys.Queue(q), held, onlyDue)
 		}
 	}
 	return queues, err

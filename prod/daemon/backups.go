@@ -18,9 +18,6 @@ import (
 	"nova/prod/gate"
 )
 
-// DefaultBackupEvery stands for a Dials.BackupEvery of 0: production has no way to turn backups off.
-const DefaultBackupEvery = core.DefaultBackupEvery
-
 // runInBuckets runs a machine that needs no row to its verdict.
 func (c *Buckets) runInBuckets(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (core.Verdict, error) {
 	h, err := c.BucketHost()
@@ -144,7 +141,7 @@ func readError(v core.Verdict, key string) error {
 }
 
 // keepBackups runs an auditor's backup.Keeper and restore.Sweep until ctx ends.
-func (c *Cluster) keepBackups(ctx context.Context, auditor *host, diary *auditlog.Diary, idleEvery time.Duration, log *slog.Logger) {
+func keepBackups(ctx context.Context, c *Cluster, auditor *Host, diary *auditlog.Log, idleEvery time.Duration, log *slog.Logger) {
 	c.Gate.ExpectBackups()
 	tasks := &backupTasks{c: c, diary: diary, log: log}
 	own, err := c.BackupHost(log)
@@ -153,13 +150,13 @@ func (c *Cluster) keepBackups(ctx context.Context, auditor *host, diary *auditlo
 		return
 	}
 	defer own.endAsCrash()
-	gated, err := c.OperatorHost("sweep", auditor.tally, log)
+	gated, err := c.OperatorHost("sweep", auditor.Counters, log)
 	if err != nil {
 		tasks.end("this auditor takes no backups", err)
 		return
 	}
 	defer gated.endAsCrash()
-	keep := func(h *host, machine func(*core.Env, *slog.Logger) driver.StepFunc) {
+	keep := func(h *Host, machine func(*core.Env, *slog.Logger) driver.StepFunc) {
 		err := gate.ErrReconnected
 		for errors.Is(err, gate.ErrReconnected) {
 			err = h.Run(ctx, machine(&auditor.env, log))

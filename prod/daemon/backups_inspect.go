@@ -30,7 +30,7 @@ func describeBackup(b keys.Backup, m format.Manifest) Backup {
 }
 
 // BackUp takes a backup now.
-func (c *Cluster) BackUp(ctx context.Context) (Backup, error) {
+func BackUp(ctx context.Context, c *Cluster) (Backup, error) {
 	b, err := c.takeBackup(ctx)
 	if err != nil {
 		return Backup{}, err
@@ -39,7 +39,7 @@ func (c *Cluster) BackUp(ctx context.Context) (Backup, error) {
 }
 
 // Backups lists the whole backups, newest first.
-func (c *Buckets) Backups(ctx context.Context) ([]Backup, error) {
+func Backups(ctx context.Context, c *Buckets) ([]Backup, error) {
 	list, err := c.listBackups(ctx)
 	all := make([]Backup, len(list.Backups))
 	for i, b := range list.Backups {
@@ -60,7 +60,7 @@ type BackupVerdict struct {
 }
 
 // VerifyBackups reads the retained backups and the change log since, as a restore would.
-func (c *Buckets) VerifyBackups(ctx context.Context) (v BackupVerdict, err error) {
+func VerifyBackups(ctx context.Context, c *Buckets) (v BackupVerdict, err error) {
 	var verified []keys.Backup
 	for range backupTries { // An auditor may delete a backup while it is read.
 		list, err := c.listBackups(ctx)
@@ -76,10 +76,10 @@ func (c *Buckets) VerifyBackups(ctx context.Context) (v BackupVerdict, err error
 			v.Problems = append(v.Problems, "there is only one backup")
 		}
 		for _, b := range retained {
-			c.verifyBackup(ctx, b, &v)
+			verifyBackup(ctx, c, b, &v)
 		}
 		for _, store := range c.Stores.ByClass[core.Standard] {
-			_ = c.verifyLog(ctx, store, retained[len(retained)-1], &v) // It is among the problems.
+			_ = verifyLog(ctx, c, store, retained[len(retained)-1], &v) // It is among the problems.
 		}
 		slices.Sort(v.Problems) // Several stores list the same log object.
 		if v.Problems = slices.Compact(v.Problems); len(v.Problems) == 0 {
@@ -89,7 +89,7 @@ func (c *Buckets) VerifyBackups(ctx context.Context) (v BackupVerdict, err error
 	return v, ctx.Err()
 }
 
-func (c *Buckets) verifyBackup(ctx context.Context, b keys.Backup, v *BackupVerdict) {
+func verifyBackup(ctx context.Context, c *Buckets, b keys.Backup, v *BackupVerdict) {
 	m, err := c.readManifest(ctx, b)
 	if err != nil {
 		v.Problems = append(v.Problems, err.Error())
@@ -99,7 +99,7 @@ func (c *Buckets) verifyBackup(ctx context.Context, b keys.Backup, v *BackupVerd
 	for i := range m.Parts {
 		parts[i] = b.Part(i)
 	}
-	rows, problems, _ := c.countRows(ctx, parts, 2)
+	rows, problems, _ := countRows(ctx, c, parts, 2)
 	if problems == nil && rows != m.Rows {
 		problems = []string{fmt.Sprintf("%s counts %d rows, and its parts have %d", b.Manifest(), m.Rows, rows)}
 	}
@@ -107,7 +107,7 @@ func (c *Buckets) verifyBackup(ctx context.Context, b keys.Backup, v *BackupVerd
 }
 
 // verifyLog adds to a verdict. It also returns an error if some of the problems are only a lack of answers.
-func (c *Buckets) verifyLog(ctx context.Context, store core.Store, since keys.Backup, v *BackupVerdict) (undecided error) {
+func verifyLog(ctx context.Context, c *Buckets, store core.Store, since keys.Backup, v *BackupVerdict) (undecided error) {
 	for after, more := keys.LogEnd(since.Generation, since.Rev), true; more; {
 		page, err := c.objects[store].Do(ctx, core.List(store, keys.LogsPrefix, after, 1000), nil)
 		if page.Outcome != core.OK {
@@ -121,7 +121,7 @@ func (c *Buckets) verifyLog(ctx context.Context, store core.Store, since keys.Ba
 			}
 			after = item.Key
 		}
-		_, problems, err := c.countRows(ctx, objects, 64)
+		_, problems, err := countRows(ctx, c, objects, 64)
 		v.LogObjects, v.Problems, more = v.LogObjects+len(objects), append(v.Problems, problems...), page.More
 		undecided = cmp.Or(undecided, err)
 	}
@@ -129,7 +129,7 @@ func (c *Buckets) verifyLog(ctx context.Context, store core.Store, since keys.Ba
 }
 
 // countRows reads parts or log objects. undecided is one of the problems that are no damage, or nil.
-func (c *Buckets) countRows(ctx context.Context, objects []string, abreast int) (n int64, problems []string, undecided error) {
+func countRows(ctx context.Context, c *Buckets, objects []string, abreast int) (n int64, problems []string, undecided error) {
 	var reads core.Group[backup.Read]
 	if _, err := c.runInBuckets(ctx, func(t core.Turn, e *core.Env) core.Verdict {
 		if !reads.Run(t, len(objects), abreast, func(i int, read *backup.Read, t core.Turn) bool {

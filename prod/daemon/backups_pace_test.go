@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/keys"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/prod/driver"
 )
@@ -47,7 +48,7 @@ func TestBackupsComeSoonerOnceTheMetastoreHasShrunk(t *testing.T) {
 	const every, percentBefore = 10 * time.Second, 40
 	for percentAfter, want := range map[int64]time.Duration{1: every, 20: 2 * every, 40: 4 * every, 50: 4 * every} {
 		synctest.Test(t, func(t *testing.T) {
-			dials := memstores.ForLongWaits(DefaultDials())
+			dials := memstores.ForLongWaits(shipped.Dials())
 			dials.BackupEvery = core.Ms(every.Milliseconds())
 			stores := memstores.Start(t, dials)
 			stores.SetPercentFull(percentBefore)
@@ -58,7 +59,7 @@ func TestBackupsComeSoonerOnceTheMetastoreHasShrunk(t *testing.T) {
 					time.Sleep(2 * time.Second)
 				}
 			})
-			auditor, err := c.StartAuditor(AuditorConfig{ID: "a"})
+			auditor, err := StartAuditor(c, AuditorConfig{ID: "a"})
 			if err != nil {
 				t.Fatal(err)
 			}

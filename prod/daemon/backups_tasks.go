@@ -17,7 +17,7 @@ import (
 // the diary to nova status. A machine that begins anew inherits the failures of the last one.
 type backupTasks struct {
 	c      *Cluster
-	diary  *auditlog.Diary
+	diary  *auditlog.Log
 	log    *slog.Logger
 	keeper backup.Keeper
 	sweep  restore.Sweep
@@ -35,7 +35,7 @@ var (
 
 func (b *backupTasks) newKeeper(e *core.Env, _ *slog.Logger) driver.StepFunc {
 	k := &b.keeper
-	*k = backup.Keeper{ClusterID: b.c.identity.ID, Why: k.Why, Missed: k.Missed, Unpruned: k.Unpruned}
+	*k = backup.Keeper{ClusterID: b.c.Identity().ID, Why: k.Why, Missed: k.Missed, Unpruned: k.Unpruned}
 	return func(t core.Turn) bool {
 		k.Size = b.c.pressure.Space().InUse
 		done := k.Step(t, e)

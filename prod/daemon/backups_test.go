@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/internal/remedy"
+	"nova/internal/shipped"
 )
 
 // A manifest has the names of the buckets, and not --express-directory.
@@ -25,7 +26,7 @@ func TestOnlyAnAbsentBucketIsCalledLost(t *testing.T) {
 }
 
 func testOnlyAnAbsentBucketIsCalledLost(t *testing.T) {
-	_, stores := clusterOn(t, DefaultDials())
+	_, stores := clusterOn(t, shipped.Dials())
 	for code, status := range map[string]int{"NoSuchBucket": http.StatusNotFound, "AccessDenied": http.StatusForbidden} {
 		url, _ := stores.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if !strings.HasPrefix(r.URL.Path, "/nova-express") {

@@ -28,7 +28,7 @@ type Buckets struct {
 	// forMachine returns a context that ends when a machine must forget what it has read.
 	forMachine func(context.Context) (context.Context, context.CancelFunc)
 
-	looks    bool // nothing is written
+	readOnly bool // nothing is written
 	unprobed bool // the stores are not asked what they can do
 	move     move
 }
@@ -51,7 +51,7 @@ func newBuckets(c *Config) (*Buckets, error) {
 	}
 	c.Dials = c.Dials.InProduction()
 	b := &Buckets{Base: newBase(c.Dials, c.Log), byName: map[core.Store]Bucket{}, objects: map[core.Store]driver.ObjectStore{}}
-	b.Spell, b.looks, b.unprobed = c.Spell, c.Looks, c.Unprobed
+	b.Spell, b.readOnly, b.unprobed = c.Spell, c.ReadOnly, c.Unprobed
 	b.forMachine = func(ctx context.Context) (context.Context, context.CancelFunc) { return ctx, func() {} }
 	if c.Clock != nil {
 		b.clock = c.Clock
@@ -171,7 +171,7 @@ func (c *Buckets) newestManifest(ctx context.Context) (format.Manifest, error) {
 }
 
 // hasBucket reports whether a bucket says that it is the cluster's.
-func (c *Buckets) hasBucket(ctx context.Context, b store.Bucket) bool {
+func hasBucket(ctx context.Context, c *Buckets, b store.Bucket) bool {
 	store, err := c.s3.Store(core.Store(b.Name), b)
 	return err == nil && store.BelongsTo(ctx, c.identity.Cluster) == nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 
 	"nova/core"
+	"nova/internal/shipped"
 	"nova/prod/cache"
 	"nova/prod/driver"
 	"nova/prod/store"
@@ -34,7 +35,7 @@ func readAll(t *testing.T, r io.ReadCloser) string {
 // Spec R79, R80.
 func TestDeletesGoThroughTheCaches(t *testing.T) { synctest.Test(t, testDeletesGoThroughTheCaches) }
 func testDeletesGoThroughTheCaches(t *testing.T) {
-	_, stores := clusterOn(t, DefaultDials())
+	_, stores := clusterOn(t, shipped.Dials())
 	config := configOf(t, stores)
 	pair := credentials.NewStaticCredentialsProvider(config.S3.AccessKey, config.S3.SecretKey, "")
 	own := credentials.NewStaticCredentialsProvider("cache", "its secret", "")

@@ -17,18 +17,18 @@ import (
 // whole seconds.
 const dateTolerance = core.Ms(1500)
 
-// clockGuard compares the clock of the process with the stores' clocks. Every grace is measured by the first. So while
+// ClockCheck compares the clock of the process with the stores' clocks. Every grace is measured by the first. So while
 // they disagree by more than the allowed skew, an auditor deletes nothing, and writes no date by which something
 // will be deleted later: a watermark, a second look, the end of a grace (G11, C7).
-type clockGuard struct {
+type ClockCheck struct {
 	skew      func() (ahead core.Ms, known bool)
 	allowed   core.Ms
 	ask       func(context.Context) // sends the stores a request whose answer shows their clock; nil: nobody does
 	lastAsked atomic.Int64          // when, on the monotonic clock
 }
 
-func newClockGuard(c *Buckets) *clockGuard {
-	h := &clockGuard{skew: c.s3.Skew, allowed: c.Dials.Skew + dateTolerance, ask: c.askClock}
+func NewClockCheck(c *Buckets) *ClockCheck {
+	h := &ClockCheck{skew: c.s3.Skew, allowed: c.Dials.Skew + dateTolerance, ask: c.askClock}
 	if c.Dials.Skew > 2*dateTolerance { // what cannot be read off a date comes out of the allowance
 		h.allowed = c.Dials.Skew - dateTolerance
 	}
@@ -55,7 +55,7 @@ func (c *Buckets) askClock(ctx context.Context) {
 // While requests are refused, no answer would show that the clocks agree again, or that the one
 // answer that said otherwise was a slow one. So checkClock asks a store for its clock now and
 // then.
-func (h *clockGuard) checkClock(ctx context.Context, what string, n int) error {
+func (h *ClockCheck) checkClock(ctx context.Context, what string, n int) error {
 	ahead, known := h.measure(ctx)
 	switch {
 	case !known:
@@ -68,7 +68,7 @@ func (h *clockGuard) checkClock(ctx context.Context, what string, n int) error {
 
 // Lead returns how far this process's clock is certainly ahead of the store's. It fails if that is unknown, or more
 // than allowed.
-func (h *clockGuard) Lead(ctx context.Context) (core.Ms, error) {
+func (h *ClockCheck) Lead(ctx context.Context) (core.Ms, error) {
 	storeAhead, known := h.measure(ctx)
 	switch {
 	case !known:
@@ -80,7 +80,7 @@ func (h *clockGuard) Lead(ctx context.Context) (core.Ms, error) {
 }
 
 // measure returns how far the store's clock is ahead. If the clocks disagree, it asks now and then.
-func (h *clockGuard) measure(ctx context.Context) (core.Ms, bool) {
+func (h *ClockCheck) measure(ctx context.Context) (core.Ms, bool) {
 	ahead, known := h.skew()
 	if off := !known || ahead > h.allowed || ahead < -h.allowed; off && h.ask != nil {
 		now, last := int64(time.Since(began))+1, h.lastAsked.Load()
@@ -93,19 +93,19 @@ func (h *clockGuard) measure(ctx context.Context) (core.Ms, bool) {
 }
 
 // checkDelete is a driver.DeleteCheck.
-func (h *clockGuard) checkDelete(ctx context.Context, _ core.Store, objects []string) error {
+func (h *ClockCheck) checkDelete(ctx context.Context, _ core.Store, objects []string) error {
 	return h.checkClock(ctx, "deletes", len(objects))
 }
 
-// guardedMetastore is a metastore to which no transaction is sent while the clocks disagree. Reads
+// clockedMetastore is a metastore to which no transaction is sent while the clocks disagree. Reads
 // go on.
-type guardedMetastore struct {
+type clockedMetastore struct {
 	meta.Metastore
-	*clockGuard
+	*ClockCheck
 }
 
 // Txn applies a transaction, unless the clocks disagree.
-func (m *guardedMetastore) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
+func (m *clockedMetastore) Txn(ctx context.Context, ws []core.Write) (core.Reply, error) {
 	if err := m.checkClock(ctx, "transactions", 1); err != nil {
 		return core.Reply{Outcome: core.Refused}, err
 	}

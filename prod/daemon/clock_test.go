@@ -12,7 +12,7 @@ import (
 
 func TestAnUnknownClockHidesNothing(t *testing.T) {
 	asked := false
-	clock := &clockGuard{
+	clock := &ClockCheck{
 		skew: func() (core.Ms, bool) { return 0, false },
 		ask:  func(context.Context) { asked = true },
 	}
@@ -29,7 +29,7 @@ func TestAnUnknownClockHidesNothing(t *testing.T) {
 func TestNothingIsDeletedByAClockThatIsOff(t *testing.T) {
 	ahead := core.Ms(0)
 	known := false
-	clock := &clockGuard{skew: func() (core.Ms, bool) { return ahead, known }, allowed: 100}
+	clock := &ClockCheck{skew: func() (core.Ms, bool) { return ahead, known }, allowed: 100}
 	for _, c := range []struct {
 		ahead core.Ms
 		known bool
@@ -40,7 +40,7 @@ func TestNothingIsDeletedByAClockThatIsOff(t *testing.T) {
 			t.Errorf("a clock %d ms off: the check of a delete says %v", c.ahead, err)
 		}
 		meta := &countedMeta{}
-		reply, err := (&guardedMetastore{Metastore: meta, clockGuard: clock}).Txn(t.Context(), nil)
+		reply, err := (&clockedMetastore{Metastore: meta, ClockCheck: clock}).Txn(t.Context(), nil)
 		if sent := meta.txns == 1; sent != c.sent || sent == (err != nil) || !sent && reply.Outcome != core.Refused {
 			t.Errorf("a clock %d ms off: %d transactions were sent, %v, %v", c.ahead, meta.txns, reply.Outcome, err)
 		}
@@ -66,7 +66,7 @@ func TestTheClockIsAskedFor(t *testing.T) { synctest.Test(t, testTheClockIsAsked
 
 func testTheClockIsAskedFor(t *testing.T) {
 	ahead, known, asked := core.Ms(0), false, 0
-	h := &clockGuard{skew: func() (core.Ms, bool) { return ahead, known }, allowed: 100}
+	h := &ClockCheck{skew: func() (core.Ms, bool) { return ahead, known }, allowed: 100}
 	h.ask = func(context.Context) { asked++ }
 	if h.checkClock(t.Context(), "deletes", 1) == nil || asked != 1 {
 		t.Errorf("a clock that nobody knows: asked %d times", asked)

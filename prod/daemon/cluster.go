@@ -14,10 +14,10 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/inuse"
 	"nova/internal/reload"
 	"nova/internal/remedy"
 	"nova/prod/gate"
-	"nova/prod/internal/inuse"
 	"nova/prod/journal"
 	"nova/prod/meta"
 	"nova/prod/pressure"
@@ -46,7 +46,7 @@ type Config struct {
 	CacheCredentials aws.CredentialsProvider
 	Dials            core.Dials
 	Log              *slog.Logger
-	Looks            bool  // whoever opens the cluster only looks: nothing is written, not even to find out what a store can do
+	ReadOnly         bool  // whoever opens the cluster only looks: nothing is written, not even to find out what a store can do
 	Upgrading        bool  // the caller is the upgrade: an old format is not refused
 	EtcdQuota        int64 // bytes; counts only if etcd reports no quota; 0 is etcd's default of 2 GiB
 	// EmbedsMetastore says that the metastore is Pebble, in this process.
@@ -137,7 +137,7 @@ func Open(ctx context.Context, c Config) (*Cluster, error) {
 	if cloud := c.S3.Cloud; cloud != nil {
 		cl.Log.Info(cloud.About().Caveat())
 	}
-	if !c.Looks {
+	if !c.ReadOnly {
 		cl.watchSpace(c.EtcdQuota, c.Heap)
 		every := min(time.Duration(cl.Dials.SessionTTL)*time.Millisecond, outageWithin)
 		cl.background.Go(func() { cl.watchRetirements(every) })
@@ -183,7 +183,7 @@ func (c *Cluster) open(ctx context.Context, from *Config) error {
 	if c.identity, _, err = readMembership(ctx, meta); err != nil {
 		return err
 	}
-	if !from.Upgrading && !from.Looks {
+	if !from.Upgrading && !from.ReadOnly {
 		if err := checkCurrent(c.identity); err != nil {
 			return err
 		}
@@ -222,14 +222,14 @@ func (c *Cluster) readGeneration(ctx context.Context, m meta.Session) (uint32, e
 		rows, err := m.Get(ctx, []string{keys.GenerationKey})
 		switch {
 		case err != nil:
-			return 0, fmt.Errorf("read the cluster's generation from the metastore: %w", failedRead{err})
+			return 0, fmt.Errorf("read the cluster's generation from the metastore: %w", failedRead{Err: err})
 		case rows[0].Outcome == core.OK:
 			n, err := format.DecodeNumber(rows[0].Val)
 			if err != nil || n == 0 || n > 1<<32-1 {
 				return 0, fmt.Errorf("read the cluster's generation: row %s holds %q: is this the metastore of a cluster?", keys.GenerationKey, rows[0].Val)
 			}
 			return uint32(n), nil
-		case c.looks:
+		case c.readOnly:
 			return 1, nil
 		}
 		r, err := m.Txn(ctx, []core.Write{core.IfMissing(keys.GenerationKey), core.Put(keys.GenerationKey, format.EncodeGeneration(1, c.identity.Format()))})

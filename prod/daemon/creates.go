@@ -13,6 +13,7 @@ import (
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/internal/sizes"
+	"nova/prod/star/records"
 )
 
 const (
@@ -51,12 +52,12 @@ func (s *Session) CreateStream(ctx context.Context, spec serve.Spec) (id uint64,
 	r, err := s.tryCreate(ctx, spec)
 	switch {
 	case err != nil:
-		return 0, 0, fmt.Errorf("create stream %s/%s: %w: %w", spec.Bucket, spec.Name, ErrUndecided, err)
+		return 0, 0, fmt.Errorf("create stream %s/%s: %w: %w", spec.Bucket, spec.Name, records.ErrUndecided, err)
 	case r.Verdict == core.Done:
-		return r.ID, r.Birth, ReasonError(r.Reason)
+		return r.ID, r.Birth, records.ReasonError(r.Reason)
 	case spec.Basin.Key != "":
 		if rows, err := s.Get(ctx, spec.Basin.Key); err == nil && rows[0].Version != spec.Basin {
-			return 0, 0, ReasonError(serve.Undecided)
+			return 0, 0, records.ReasonError(serve.Undecided)
 		}
 	}
 	id, err = s.createAlone(ctx, spec)

@@ -15,6 +15,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/retry"
+	"nova/prod/star/records"
 )
 
 // DamagedObject is a slot, or an object of a backup or the change log, whose copy is missing or
@@ -43,7 +44,7 @@ func (d DamagedObject) String() string {
 }
 
 // DamagedObjects calls f for every object that is recorded as lacking a copy.
-func (c *Metadata) DamagedObjects(ctx context.Context, f func(DamagedObject) error) error {
+func DamagedObjects(ctx context.Context, c *Metadata, f func(DamagedObject) error) error {
 	from, end := keys.DamagedCopiesRange()
 	_, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
 		object, badKey := keys.ParseDamagedCopies(r.Key)
@@ -57,7 +58,7 @@ func (c *Metadata) DamagedObjects(ctx context.Context, f func(DamagedObject) err
 
 // CountDamage counts the spans and entries that have records without an intact copy, and the objects
 // that lack a copy, as far as they are recorded.
-func (c *Metadata) CountDamage(ctx context.Context) (records, copies int64, err error) {
+func CountDamage(ctx context.Context, c *Metadata) (records, copies int64, err error) {
 	from, end := keys.DamagedRecordsRange()
 	if records, err = c.Count(ctx, from, end); err != nil {
 		return 0, 0, err
@@ -68,20 +69,20 @@ func (c *Metadata) CountDamage(ctx context.Context) (records, copies int64, err 
 }
 
 // DamageIn calls f for the recorded ranges of a stream that have no intact copy.
-func (c *Metadata) DamageIn(ctx context.Context, stream uint64, f func(MissingRange) error) error {
+func DamageIn(ctx context.Context, c *Metadata, stream uint64, f func(MissingRange) error) error {
 	from, end := keys.StreamDamageRange(stream)
-	return c.damagedRanges(ctx, from, end, f)
+	return damagedRanges(ctx, c, from, end, f)
 }
 
 // damagedRanges calls f for the live records that rows of damage/records name.
-func (c *Metadata) damagedRanges(ctx context.Context, from, end string, f func(MissingRange) error) error {
+func damagedRanges(ctx context.Context, c *Metadata, from, end string, f func(MissingRange) error) error {
 	_, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
 		id, first, badKey := keys.ParseDamagedRecords(r.Key)
 		damage, badValue := format.DecodeDamagedRecords(r.Val)
 		if badKey != nil || badValue != nil {
 			return nil // nova verify reports such a row
 		}
-		page, err := c.placesAt(ctx, anyStore, id, first, 1)
+		page, err := placesAt(ctx, c, anyStore, id, first, 1)
 		i := slices.IndexFunc(page.places, func(p plan.Place) bool { return p.First == first && p.Replicas[0].Key == damage.Object })
 		if err != nil || i < 0 { // An auditor deletes a row that has outlived its records.
 			return err
@@ -124,7 +125,7 @@ type placePage struct {
 
 // placesAt reads some refs of a stream, from the one that covers a record, and returns where their
 // live records are. It returns none only if the stream has no more, or is deleted.
-func (c *Metadata) placesAt(ctx context.Context, stores core.Stores, id, record uint64, refs int) (found placePage, err error) {
+func placesAt(ctx context.Context, c *Metadata, stores core.Stores, id, record uint64, refs int) (found placePage, err error) {
 	descriptor, err := c.row(ctx, keys.Stream(id))
 	if err != nil || descriptor.Rev == 0 {
 		return placePage{}, err
@@ -137,7 +138,7 @@ func (c *Metadata) placesAt(ctx context.Context, stores core.Stores, id, record 
 	watermark, _ := format.DecodeNumber(trim.Val) // Without one, every record counts as live.
 	for record = max(record, watermark); err == nil && found.places == nil; {
 		from, end := keys.RefRange(id, record)
-		page, err := c.meta.Rows(ctx, 0, from, end, refs)
+		page, err := c.Meta.Rows(ctx, 0, from, end, refs)
 		if err != nil || len(page.Rows) == 0 {
 			return placePage{}, err
 		}
@@ -159,8 +160,8 @@ func (c *Metadata) placesAt(ctx context.Context, stores core.Stores, id, record 
 }
 
 // AcceptDamage is AcceptLost for the damaged or missing records of one settled object.
-func (s *Session) AcceptDamage(ctx context.Context, object keys.Settled) (ranges []AcceptedRange, err error) {
-	if err := s.c.DamageIn(ctx, object.Stream, func(m MissingRange) error {
+func AcceptDamage(ctx context.Context, s *Session, object keys.Settled) (ranges []AcceptedRange, err error) {
+	if err := DamageIn(ctx, s.Cluster.Metadata, object.Stream, func(m MissingRange) error {
 		if m.Object == object.Key() {
 			ranges = append(ranges, AcceptedRange{MissingRange: m})
 		}
@@ -168,12 +169,12 @@ func (s *Session) AcceptDamage(ctx context.Context, object keys.Settled) (ranges
 	}); err != nil {
 		return nil, err
 	}
-	return ranges, s.acceptRanges(ctx, ranges)
+	return ranges, acceptRanges(ctx, s, ranges)
 }
 
 // acceptRanges accepts the loss of the ranges that rows of damage/records name, waits until an
 // auditor has acted, and counts what is lost of each range.
-func (s *Session) acceptRanges(ctx context.Context, ranges []AcceptedRange) (err error) {
+func acceptRanges(ctx context.Context, s *Session, ranges []AcceptedRange) (err error) {
 	listed := map[string][]format.Records{}
 	for i := range ranges {
 		if r := &ranges[i]; r.Row != "" {
@@ -182,20 +183,20 @@ func (s *Session) acceptRanges(ctx context.Context, ranges []AcceptedRange) (err
 	}
 	accepted := map[string]core.Ms{}
 	for key, shown := range listed {
-		if accepted[key], err = s.acceptRow(ctx, key, shown); err != nil {
+		if accepted[key], err = acceptRow(ctx, s, key, shown); err != nil {
 			return err
 		}
 	}
 	for key, since := range accepted {
-		if err := s.awaitGiveUp(ctx, key, since); err != nil {
+		if err := awaitGiveUp(ctx, s.Cluster.Metadata, key, since); err != nil {
 			return err
 		}
 	}
 	if len(ranges) > 0 {
-		s.c.backUpOrder(ctx)
+		backUpOrder(ctx, s.Cluster)
 	}
 	for i := range ranges {
-		if ranges[i].Lost, err = s.lostIn(ctx, &ranges[i].MissingRange); err != nil {
+		if ranges[i].Lost, err = lostIn(ctx, s, &ranges[i].MissingRange); err != nil {
 			return err
 		}
 	}
@@ -204,14 +205,14 @@ func (s *Session) acceptRanges(ctx context.Context, ranges []AcceptedRange) (err
 
 // acceptRow marks a row as accepted, unless it names live records beyond those that were shown. It
 // returns since when the row stands.
-func (s *Session) acceptRow(ctx context.Context, key string, shown []format.Records) (since core.Ms, err error) {
-	for range verbTries {
-		row, err := s.c.row(ctx, key)
+func acceptRow(ctx context.Context, s *Session, key string, shown []format.Records) (since core.Ms, err error) {
+	for range commandTries {
+		row, err := s.Cluster.row(ctx, key)
 		damage, gone := format.DecodeDamagedRecords(row.Val)
 		if err != nil || gone != nil {
 			return 0, err
 		}
-		if err := s.c.damagedRanges(ctx, key, key+"\x00", func(m MissingRange) error {
+		if err := damagedRanges(ctx, s.Cluster.Metadata, key, key+"\x00", func(m MissingRange) error {
 			if !(&format.DamagedRecords{Ranges: shown}).Covers(m.First, m.Last+1) {
 				return fmt.Errorf("accept a loss: more records of %s were found damaged just now: list again what is missing", m.Object)
 			}
@@ -223,18 +224,18 @@ func (s *Session) acceptRow(ctx context.Context, key string, shown []format.Reco
 			return damage.Since, err
 		}
 	}
-	return 0, fmt.Errorf("accept a loss: row %s keeps changing: %w", key, ErrUndecided)
+	return 0, fmt.Errorf("accept a loss: row %s keeps changing: %w", key, records.ErrUndecided)
 }
 
 // awaitGiveUp waits until an accepted row has gone, or says something else.
-func (s *Session) awaitGiveUp(ctx context.Context, key string, since core.Ms) error {
+func awaitGiveUp(ctx context.Context, c *Metadata, key string, since core.Ms) error {
 	for {
-		row, err := s.c.row(ctx, key)
+		row, err := c.row(ctx, key)
 		if damage, _ := format.DecodeDamagedRecords(row.Val); err == nil && (!damage.Accepted || damage.Since != since) {
 			return nil
 		}
-		if retry.Sleep(ctx, time.Duration(s.c.Dials.PollEvery)*time.Millisecond/2) != nil {
-			return fmt.Errorf("%w: the loss is accepted, and no auditor has given the records up yet: does one run? %w", ErrUndecided, errors.Join(err, ctx.Err()))
+		if retry.Sleep(ctx, time.Duration(c.Dials.PollEvery)*time.Millisecond/2) != nil {
+			return fmt.Errorf("%w: the loss is accepted, and no auditor has given the records up yet: does one run? %w", records.ErrUndecided, errors.Join(err, ctx.Err()))
 		}
 	}
 }

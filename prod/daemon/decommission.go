@@ -15,17 +15,17 @@ import (
 //
 // It is a host of its own: it holds settlement claims under its session, and like
 // an auditor it neither deletes nor writes while its clock and the stores' disagree.
-func (s *Session) Decommission(ctx context.Context, o admin.Order, progress func(admin.Report)) (done bool, r admin.Report, err error) {
-	if s.c.Gate != nil { // A restore may undo the record, and a star of that name then writes new slots.
-		s.c.Gate.ShortenLease()
+func Decommission(ctx context.Context, c *Cluster, o admin.Order, progress func(admin.Report)) (done bool, r admin.Report, err error) {
+	if c.Gate != nil { // A restore may undo the record, and a star of that name then writes new slots.
+		c.Gate.ShortenLease()
 	}
-	h, err := s.c.OperatorHost("operator", nil, s.c.Log)
+	h, err := c.OperatorHost("operator", nil, c.Log)
 	if err != nil {
 		return false, r, fmt.Errorf("decommission star %s: %w", o.Star, err)
 	}
 	var m admin.Decommission
 	v := core.Working
-	err = s.c.runMachine(ctx, h, transcript.Begin{Role: transcript.Decommission, Order: o}, &m, func(t core.Turn) bool {
+	err = c.runMachine(ctx, h, transcript.Begin{Role: transcript.Decommission, Order: o}, &m, func(t core.Turn) bool {
 		v = m.Step(t, &h.env, &o)
 		if progress != nil {
 			progress(m.Report)
@@ -37,7 +37,7 @@ func (s *Session) Decommission(ctx context.Context, o admin.Order, progress func
 		return false, m.Report, fmt.Errorf("decommission star %s: it goes on when it is run again: %w", o.Star, err)
 	}
 	if m.Report.Phase != 0 {
-		s.c.backUpOrder(ctx)
+		backUpOrder(ctx, c)
 	}
 	return v == core.Done, m.Report, h.releaseLeases(ctx)
 }

@@ -19,7 +19,7 @@ import (
 // auditorsDriver starts an auditor, and returns the driver through which its duties reach the stores.
 func auditorsDriver(t *testing.T, c *Cluster, cfg AuditorConfig) *driver.Driver {
 	t.Helper()
-	a, err := c.StartAuditor(cfg)
+	a, err := StartAuditor(c, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func (footerStore) Do(context.Context, core.Op, *driver.Body) (core.Reply, error
 func TestASessionKeepsAFooterForItsLifetime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := clusterOn(t, core.SpecDials())
-		s, err := c.NewSession(nil)
+		s, err := NewSession(c, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -112,7 +112,7 @@ func TestASessionKeepsAFooterForItsLifetime(t *testing.T) {
 func TestAnAuditorKeepsDroppedSlotsForADay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := clusterOn(t, core.SpecDials())
-		a, err := c.StartAuditor(AuditorConfig{ID: "aud"})
+		a, err := StartAuditor(c, AuditorConfig{ID: "aud"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,7 +21,7 @@ type DroppedRange struct {
 }
 
 // Dropped returns the records of the slots that cuts have dropped, and that are still kept.
-func (c *Cluster) Dropped(ctx context.Context) (all []DroppedRange, err error) {
+func Dropped(ctx context.Context, c *Cluster) (all []DroppedRange, err error) {
 	_, err = c.Rows(ctx, 0, "chain/", keys.PrefixEnd("chain/"), func(r core.Row) error {
 		star, epoch, part, _ := keys.ParseChain(r.Key) // nova verify reports foreign and damaged rows.
 		head, _ := format.DecodeChainHead(r.Val)
@@ -32,7 +32,7 @@ func (c *Cluster) Dropped(ctx context.Context) (all []DroppedRange, err error) {
 		chain, _ := format.DecodeChainConst(row.Val)
 		for slot := head.Cut; err == nil && slot < head.Cut+uint64(chain.Pipeline); slot++ {
 			var found []DroppedRange
-			found, err = c.droppedIn(ctx, chain.Stores, DroppedRange{Object: keys.Slot(star, epoch, slot), Until: head.SweptAt + c.Dials.KeepDropped})
+			found, err = droppedIn(ctx, c, chain.Stores, DroppedRange{Object: keys.Slot(star, epoch, slot), Until: head.SweptAt + c.Dials.KeepDropped})
 			all = append(all, found...)
 		}
 		return err
@@ -41,12 +41,12 @@ func (c *Cluster) Dropped(ctx context.Context) (all []DroppedRange, err error) {
 }
 
 // droppedIn completes a range for each chunk of its slot, by the first store that has the slot intact.
-func (c *Cluster) droppedIn(ctx context.Context, stores []core.Store, in DroppedRange) (all []DroppedRange, _ error) {
+func droppedIn(ctx context.Context, c *Cluster, stores []core.Store, in DroppedRange) (all []DroppedRange, _ error) {
 	for _, in.Store = range stores {
 		if c.objects[in.Store] == nil { // It is retired.
 			continue
 		}
-		tail, err := c.tailOf(ctx, core.Obj{Store: in.Store, Key: in.Object})
+		tail, err := tailOf(ctx, c, core.Obj{Store: in.Store, Key: in.Object})
 		if err != nil {
 			return nil, err
 		}
@@ -73,7 +73,7 @@ func (c *Cluster) droppedIn(ctx context.Context, stores []core.Store, in Dropped
 }
 
 // tailOf returns nil for an object that is absent or damaged. One damaged read proves nothing.
-func (c *Cluster) tailOf(ctx context.Context, object core.Obj) (*format.Tail, error) {
+func tailOf(ctx context.Context, c *Cluster, object core.Obj) (*format.Tail, error) {
 	for range core.DamagedReads {
 		r, err := c.objects[object.Store].Do(ctx, core.ReadTail(object, format.TailRead), nil)
 		if r.Outcome == core.Unknown || r.Outcome == core.Refused {
@@ -91,7 +91,7 @@ func (c *Cluster) tailOf(ctx context.Context, object core.Obj) (*format.Tail, er
 
 // CountCuts counts the chains that were cut, and whose slots behind the cut are not deleted yet. Dropped
 // finds records only there.
-func (c *Metadata) CountCuts(ctx context.Context) (n int64, err error) {
+func CountCuts(ctx context.Context, c *Metadata) (n int64, err error) {
 	_, err = c.Rows(ctx, 0, "chain/", keys.PrefixEnd("chain/"), func(r core.Row) error {
 		_, _, part, _ := keys.ParseChain(r.Key) // nova verify reports foreign and damaged rows.
 		if head, _ := format.DecodeChainHead(r.Val); part == keys.PartHead && head.State == format.ChainSwept {

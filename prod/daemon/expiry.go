@@ -8,14 +8,14 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/inuse"
 	"nova/internal/retry"
-	"nova/prod/internal/inuse"
 )
 
 // Keep spares a stream from delete-on-empty until release is called, while a star of this process leads it.
 func (s *Session) Keep(stream uint64) (release func()) {
-	s.c.kept.Add(stream, 1)
-	return func() { s.c.kept.Add(stream, -1) }
+	s.Cluster.kept.Add(stream, 1)
+	return func() { s.Cluster.kept.Add(stream, -1) }
 }
 
 // pollEmptyHints wakes the star's machine while hints of delete-on-empty exist, until the star ends.
@@ -44,7 +44,7 @@ func starsLate(c *Cluster, process string) func(context.Context) bool {
 		ctx, cancel := context.WithTimeout(ctx, countWithin)
 		defer cancel()
 		from, end := keys.EmptyHintsRange()
-		page, err := c.meta.Rows(ctx, 0, from, end, lateHints)
+		page, err := c.Meta.Rows(ctx, 0, from, end, lateHints)
 		if err != nil {
 			return false
 		}
@@ -53,7 +53,7 @@ func starsLate(c *Cluster, process string) func(context.Context) bool {
 		if !late {
 			return false
 		}
-		held, err := c.heldShards(ctx, []string{process})
+		held, err := heldShards(ctx, c.Metadata, []string{process})
 		return err == nil && slices.Contains(held, hintsShard)
 	}
 }

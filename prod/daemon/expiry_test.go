@@ -15,7 +15,7 @@ func TestHintsThatNoStarTakesAreABacklog(t *testing.T) {
 
 func testHintsThatNoStarTakesAreABacklog(t *testing.T) {
 	c, ctx := cluster(t), t.Context()
-	s, err := c.NewSession(nil)
+	s, err := NewSession(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,10 +42,10 @@ func testHintsThatNoStarTakesAreABacklog(t *testing.T) {
 	if first, second := late(ctx), late(ctx); first || !second {
 		t.Errorf("stars are late with new hints: %v, and with old ones: %v", first, second)
 	}
-	if b, err := c.Backlog(ctx, keys.Retention); err != nil || b.Due != int64(hints) {
+	if b, err := BacklogOf(ctx, c.Metadata, keys.Retention); err != nil || b.Due != int64(hints) {
 		t.Errorf("with %d hints the backlog is %+v, %v", hints, b, err)
 	}
-	if b, err := c.backlogOf(ctx, keys.Retention, nil, onlyDue); err != nil || b.Due != 0 {
+	if b, err := backlogIn(ctx, c.Metadata, keys.Retention, nil, onlyDue); err != nil || b.Due != 0 {
 		t.Errorf("an auditor without the first shard counts %+v, %v", b, err)
 	}
 	if err := s.Close(ctx); err != nil {

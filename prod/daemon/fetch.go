@@ -9,6 +9,7 @@ import (
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/prod/budget"
+	"nova/prod/star/records"
 )
 
 // readConnections is how many requests the readers of a process have in flight to each store.
@@ -30,7 +31,7 @@ func (s *Session) fetchExtents(ctx context.Context, extents []serve.Extent, unti
 	}
 	if err == nil && m.Reason != serve.None {
 		x := &extents[m.Failed]
-		err = &RecordsError{First: x.First, Last: x.End() - 1, Object: string(placeOf(x).Store) + "/" + placeOf(x).Key, Err: ReasonError(m.Reason)}
+		err = &RecordsError{First: x.First, Last: x.End() - 1, Object: string(placeOf(x).Store) + "/" + placeOf(x).Key, Err: records.ReasonError(m.Reason)}
 	}
 	return bytes, err
 }

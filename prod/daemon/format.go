@@ -10,6 +10,7 @@ import (
 	"nova/core/format"
 	"nova/internal/format0"
 	"nova/internal/retry"
+	"nova/prod/gate"
 	"nova/prod/meta"
 )
 
@@ -26,7 +27,7 @@ var (
 func checkNotFormat0(ctx context.Context, meta meta.Metastore) error {
 	rows, err := meta.Get(ctx, []string{format0.CounterKey})
 	if err != nil {
-		return fmt.Errorf("read from the metastore which format the cluster has: %w", failedRead{err})
+		return fmt.Errorf("read from the metastore which format the cluster has: %w", failedRead{Err: err})
 	}
 	if rows[0].Outcome == core.OK {
 		return ErrFormat0
@@ -54,11 +55,11 @@ func (c *Cluster) WatchFormat() error {
 		ctx, cancel := context.WithTimeout(c.life, every)
 		m, _, err := c.ReadMembership(ctx)
 		cancel()
-		if errors.Is(err, ErrUnknownFormat) || errors.Is(err, ErrSetBack) || errors.Is(err, ErrSuperseded) || errors.Is(err, ErrReplaced) {
+		if errors.Is(err, ErrUnknownFormat) || errors.Is(err, gate.ErrSetBack) || errors.Is(err, gate.ErrSuperseded) || errors.Is(err, gate.ErrReplaced) {
 			return err
 		}
 		if err == nil && m.ID == "" {
-			return ErrReplaced
+			return gate.ErrReplaced
 		}
 		if err == nil && m.Home() != c.identity.Home() {
 			return fmt.Errorf("the home of settled objects is bucket %s now: start the process with it as the first --standard-bucket", m.Home())

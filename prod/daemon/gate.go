@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"nova/core"
-	"nova/core/backup"
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/remedy"
@@ -15,23 +14,8 @@ import (
 	"nova/prod/gate"
 )
 
-// Errors of Open and Init, and of a star or an auditor that has ended because of its etcd.
-var (
-	// ErrSetBack says that etcd lacks something that was acted on.
-	ErrSetBack = gate.ErrSetBack
-	// ErrForked is an ErrSetBack where a copy of etcd, or a later state of it, has taken over.
-	ErrForked = gate.ErrForked
-	// ErrSuperseded says that a restore has begun a later generation.
-	ErrSuperseded = gate.ErrSuperseded
-	// ErrReplaced says that the cluster has vanished from the etcd of a running process.
-	ErrReplaced = gate.ErrReplaced
-	// ErrRestoring says that a restore has not finished.
-	ErrRestoring = remedy.RestoreAgain.After("wait for it, or").Errorf("the metastore holds an unfinished restore")
-)
-
-// ReplaceableName, followed by a hyphen and anything, names a star that a restore need not wait for. Its
-// process answers only within two seconds of a confirmation that no restore has begun.
-const ReplaceableName = backup.ReplaceableName
+// ErrRestoring says that a restore has not finished.
+var ErrRestoring = remedy.RestoreAgain.After("wait for it, or").Errorf("the metastore holds an unfinished restore")
 
 // MayAnswer reports whether the process may answer a request that has just come. One with a replaceable
 // star waits for a confirmation, if the last is too old. Any other checks only its tails in that way.
@@ -40,16 +24,16 @@ func (c *Cluster) MayAnswer(ctx context.Context) bool {
 }
 
 // IsSuperseded reports whether the process has learned that a restore has begun a later generation.
-func (c *Cluster) IsSuperseded() bool { return errors.Is(c.Gate.Err(), ErrSuperseded) }
+func (c *Cluster) IsSuperseded() bool { return errors.Is(c.Gate.Err(), gate.ErrSuperseded) }
 
 // openGate checks etcd against the buckets. Whoever only looks needs the gate for nothing more.
 func (c *Cluster) openGate(ctx context.Context) (err error) {
 	c.Gate, err = gate.Open(ctx, gate.Config{
 		Env:       core.Env{Dials: c.Dials, Stores: c.Stores, Generation: c.Generation},
-		ClusterID: c.identity.ID, Meta: c.meta, Stores: c.objects, Retired: c.isRetired, Now: c.Now, Log: c.Log, Incidents: &c.incidents,
+		ClusterID: c.identity.ID, Meta: c.Meta, Stores: c.objects, Retired: c.isRetired, Now: c.Now, Log: c.Log, Incidents: &c.incidents,
 		Running: c.running.describe, Latency: c.s3.Latency, NoncePrefix: c.move.noncePrefix,
 	})
-	if err == nil && c.looks {
+	if err == nil && c.readOnly {
 		err = c.Gate.AwaitFirstCheck(ctx)
 		c.Gate.Close()
 		c.Gate = nil
@@ -70,11 +54,11 @@ func (c *Cluster) awaitFirstCheck(ctx context.Context) error {
 // UntilReconnection returns a context for work whose steps rely on its earlier commits. It ends when
 // an older copy of the metastore may be answering, which can lack the commits that are not logged.
 func (s *Session) UntilReconnection(ctx context.Context) (context.Context, context.CancelFunc) {
-	return s.c.forMachine(ctx)
+	return s.Cluster.forMachine(ctx)
 }
 
 // OnEachConnection calls do in the background once the metastore has passed the comparison with the buckets,
-// and again after each reconnection, until Close. A call that fails is repeated. It is for package wiring.
+// and again after each reconnection, until Close. A call that fails is repeated.
 func (c *Cluster) OnEachConnection(do func(context.Context) error) {
 	c.background.Go(func() {
 		for cause := gate.ErrReconnected; errors.Is(cause, gate.ErrReconnected); {
@@ -83,7 +67,7 @@ func (c *Cluster) OnEachConnection(do func(context.Context) error) {
 				if checked, err := c.Gate.Admit(connected); err == nil && do(checked) == nil {
 					break
 				}
-				_ = retry.Sleep(connected, AnswerEvery(&c.Dials)) // The loop sees its end.
+				_ = retry.Sleep(connected, gate.CheckEvery(&c.Dials)) // The loop sees its end.
 			}
 			<-connected.Done()
 			cause = context.Cause(connected)
@@ -145,7 +129,7 @@ func lacksListed(rows []core.Row) bool {
 func (s *Session) awaitLog(ctx context.Context) error {
 	reply := s.host.driver.Do(ctx, core.Get(keys.StampKey))
 	if _, definite := reply.Found(); !definite {
-		return errors.New("the change log cannot be written: " + s.c.whoIsAway())
+		return errors.New("the change log cannot be written: " + s.Cluster.whoIsAway())
 	}
 	return nil
 }

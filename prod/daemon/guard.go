@@ -31,8 +31,8 @@ type auditorGuard struct {
 	guard   *guard.Guard
 	refuses bool
 	cluster *Cluster
-	host    *host
-	diary   *auditlog.Diary
+	host    *Host
+	diary   *auditlog.Log
 	log     *slog.Logger
 	logs    *rate.Limiter
 	changes uint64                // of the guard, as they were published
@@ -43,7 +43,7 @@ type auditorGuard struct {
 	written incident.Written
 }
 
-func (c *Cluster) newGuard(mode GuardMode, a *Auditor, log *slog.Logger) *auditorGuard {
+func newGuard(c *Cluster, mode GuardMode, a *Auditor, log *slog.Logger) *auditorGuard {
 	return &auditorGuard{
 		guard: guard.New(&a.host.env, guard.Options{Reports: mode == GuardReports}), refuses: mode != GuardReports,
 		cluster: c, host: a.host, diary: a.diary, log: log, logs: rate.NewLimiter(rate.Every(10*time.Second), 10),
@@ -84,7 +84,7 @@ func (g *auditorGuard) hear(o *guard.Objection) {
 	if o == nil || o.Times == 0 {
 		return
 	}
-	g.host.tally.Objections.Add(1)
+	g.host.Counters.Objections.Add(1)
 	if g.logs.Allow() {
 		level := slog.LevelWarn
 		if o.Lasting {
@@ -101,7 +101,7 @@ func (g *auditorGuard) hear(o *guard.Objection) {
 }
 
 func (g *auditorGuard) setLasting(all []guard.Objection) {
-	g.host.tally.ObjectedJobs.Add(int64(len(all) - len(g.lasting)))
+	g.host.Counters.ObjectedJobs.Add(int64(len(all) - len(g.lasting)))
 	g.lasting = all
 }
 

@@ -61,13 +61,13 @@ func TestSeedsOfObjections(t *testing.T) {
 		on, err := Open(ctx, config)
 		must(err)
 		defer on.Close()
-		a, err := on.StartAuditor(AuditorConfig{ID: "a"})
+		a, err := StartAuditor(on, AuditorConfig{ID: "a"})
 		must(err)
 		must(a.Close(ctx))
 
 		mode, attempts := steptest.Pick(c, "mode", GuardRefuses, GuardReports), 1+c.Below("attempts", 14)
 		refusesFiles.Store(c.Below("the bucket refuses", 4) == 3)
-		g := on.newGuard(mode, a, on.Log)
+		g := newGuard(on, mode, a, on.Log)
 		writing, stop := context.WithCancel(ctx)
 		defer stop()
 		go g.writeIncidents(writing)
@@ -84,13 +84,13 @@ func TestSeedsOfObjections(t *testing.T) {
 			g.Replied(e.Path, &reply)
 			time.Sleep(100 * time.Millisecond)
 		}
-		if counted := int(a.host.tally.Objections.Load()); counted != attempts {
+		if counted := int(a.host.Counters.Objections.Load()); counted != attempts {
 			c.Fatalf("%d objections count as %d", attempts, counted)
 		}
-		files, err := on.IncidentFiles(ctx)
+		files, err := IncidentFiles(ctx, on.Buckets)
 		lasts := mode == GuardReports || attempts > 4
-		if lasts && (a.host.tally.ObjectedJobs.Load() == 0 || (len(files) == 0) != refusesFiles.Load()) {
-			c.Fatalf("%d jobs are reported, in %d files: %v", a.host.tally.ObjectedJobs.Load(), len(files), err)
+		if lasts && (a.host.Counters.ObjectedJobs.Load() == 0 || (len(files) == 0) != refusesFiles.Load()) {
+			c.Fatalf("%d jobs are reported, in %d files: %v", a.host.Counters.ObjectedJobs.Load(), len(files), err)
 		}
 	}))
 }

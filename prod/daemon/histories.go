@@ -34,7 +34,7 @@ func contradictions(ctx context.Context, c *Cluster) ([]law.Breach, error) {
 	return all, nil
 }
 
-func contradictionsIn(ctx context.Context, h *host, stores []core.Store, objects []string) ([]law.Breach, error) {
+func contradictionsIn(ctx context.Context, h *Host, stores []core.Store, objects []string) ([]law.Breach, error) {
 	logged := map[string][]string{} // the values of each row
 	var reads core.Group[backup.Read]
 	err := h.driver.Run(ctx, driver.StepFunc(func(t core.Turn) bool {

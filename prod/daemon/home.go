@@ -25,6 +25,10 @@ func (c *Buckets) CheckHome() error {
 	return checkHome(c.identity, c.Stores.Home(core.Standard))
 }
 
+// TakeStoresAsGiven makes the first standard bucket the home, for rows that are not the cluster's own. Nothing may
+// read the identity meanwhile.
+func (c *Buckets) TakeStoresAsGiven() { c.identity.Stores = c.Stores.ByClass[core.Standard] }
+
 func checkHome(m format.Membership, first core.Store) error {
 	if first != m.Home() {
 		return fmt.Errorf("%s keeps its settled objects in bucket %s, and this process would look for them in %s: %w", m.Cluster, m.Home(), first, ErrOtherHome)

@@ -13,12 +13,12 @@ import (
 	"nova/prod/meta"
 )
 
-// host runs machines: it has a driver, their environment, and mostly a session in the metastore. roles.go makes them.
-type host struct {
-	env    core.Env
-	meta   meta.Session // nil: the host has no rows, or the caller's
-	driver *driver.Driver
-	tally  *Tally
+// Host runs machines: it has a driver, their environment, and mostly a session in the metastore. roles.go makes them.
+type Host struct {
+	env      core.Env
+	meta     meta.Session // nil: the host has no rows, or the caller's
+	driver   *driver.Driver
+	Counters *Counters
 
 	gated   *gate.Session // meta again, if the cluster has a gate
 	buckets *Buckets
@@ -30,14 +30,14 @@ func processName(id string) string {
 }
 
 // Run runs a machine that no journal records.
-func (h *host) Run(ctx context.Context, step driver.StepFunc) error {
+func (h *Host) Run(ctx context.Context, step driver.StepFunc) error {
 	ctx, cancel := h.buckets.forMachine(ctx)
 	defer cancel()
 	return h.driver.Run(ctx, step)
 }
 
 // RunToVerdict is Run for a machine that ends with a verdict.
-func (h *host) RunToVerdict(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (v core.Verdict, err error) {
+func (h *Host) RunToVerdict(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (v core.Verdict, err error) {
 	err = h.Run(ctx, func(t core.Turn) bool {
 		v = step(t, &h.env)
 		return v != core.Working
@@ -47,7 +47,7 @@ func (h *host) RunToVerdict(ctx context.Context, step func(core.Turn, *core.Env)
 
 // acrossReconnections calls run again, with a new lease, each time that the gate has dropped its
 // machine.
-func (h *host) acrossReconnections(ctx context.Context, run func() error) error {
+func (h *Host) acrossReconnections(ctx context.Context, run func() error) error {
 	for {
 		err := run()
 		if !errors.Is(err, gate.ErrReconnected) {
@@ -62,7 +62,7 @@ func (h *host) acrossReconnections(ctx context.Context, run func() error) error 
 }
 
 // listAll returns the keys under a prefix in any of the stores, ascending, and how many stores failed.
-func (h *host) listAll(ctx context.Context, stores []core.Store, prefix, start string) (all []string, unanswered int64) {
+func (h *Host) listAll(ctx context.Context, stores []core.Store, prefix, start string) (all []string, unanswered int64) {
 	for _, store := range stores {
 		for after, more := start, true; more; {
 			page := h.driver.Do(ctx, core.List(store, prefix, after, 1000))
@@ -80,14 +80,14 @@ func (h *host) listAll(ctx context.Context, stores []core.Store, prefix, start s
 
 // releaseLeases ends a host with a session: what it holds by lease goes at once, so that others need
 // not wait. Nothing of it may be running any more.
-func (h *host) releaseLeases(ctx context.Context) error {
+func (h *Host) releaseLeases(ctx context.Context) error {
 	h.driver.Close()
 	return h.meta.Close(ctx)
 }
 
 // endAsCrash ends the host as a crash would: what it holds by lease stays until the
 // lease runs out.
-func (h *host) endAsCrash() {
+func (h *Host) endAsCrash() {
 	h.driver.Close()
 	if h.meta != nil {
 		meta.Abandon(h.meta)

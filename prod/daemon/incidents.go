@@ -16,7 +16,7 @@ type IncidentFile struct {
 }
 
 // IncidentFiles reads the files that the cluster keeps, the oldest first.
-func (c *Buckets) IncidentFiles(ctx context.Context) (all []IncidentFile, err error) {
+func IncidentFiles(ctx context.Context, c *Buckets) (all []IncidentFile, err error) {
 	h, err := c.BucketHost()
 	if err != nil {
 		return nil, err

@@ -145,7 +145,7 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 func readMembership(ctx context.Context, meta meta.Session) (m format.Membership, at core.Version, err error) {
 	rows, err := meta.Get(ctx, []string{keys.ClusterKey, keys.RestoringKey})
 	if err != nil {
-		return m, at, fmt.Errorf("read from the metastore which cluster this is: %w", failedRead{err})
+		return m, at, fmt.Errorf("read from the metastore which cluster this is: %w", failedRead{Err: err})
 	}
 	if rows[1].Outcome == core.OK {
 		return m, at, ErrRestoring

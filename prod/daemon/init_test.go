@@ -14,6 +14,7 @@ import (
 
 	"nova/core"
 	"nova/internal/remedy"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
 	"nova/prod/meta"
@@ -35,9 +36,9 @@ func refused(t *testing.T, err error, says ...string) {
 // say so; otherwise it is refused. Neither a start nor `nova init` replaces a missing identity object
 func TestABucketBelongsToItsCluster(t *testing.T) { synctest.Test(t, testABucketBelongsToItsCluster) }
 func testABucketBelongsToItsCluster(t *testing.T) {
-	stores := memstores.StartWith(t, DefaultDials(), [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, "more")
+	stores := memstores.StartWith(t, shipped.Dials(), [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, "more")
 	var unmounted atomic.Bool
-	empty := memstores.StartWith(t, DefaultDials(), [core.Classes][]string{{"more"}})
+	empty := memstores.StartWith(t, shipped.Dials(), [core.Classes][]string{{"more"}})
 	url, _ := stores.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if unmounted.Load() && strings.HasPrefix(r.URL.Path, "/more") {
 			empty.S3Handler.ServeHTTP(w, r)
@@ -153,7 +154,7 @@ func TestInitIsCutAndRunAgain(t *testing.T) {
 }
 
 func testInitIsCutAndRunAgain(t *testing.T) {
-	_, stores := clusterOn(t, DefaultDials())
+	_, stores := clusterOn(t, shipped.Dials())
 	pass := stores.S3Handler
 	for _, lands := range []bool{false, true} {
 		for n := int64(0); ; n++ {

@@ -21,7 +21,7 @@ func testJournalMetrics(t *testing.T) {
 	defer cancel()
 	sample := func(name string) int64 {
 		t.Helper()
-		h := Metrics(&Tally{}, c)
+		h := Metrics(&Counters{}, c)
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequestWithContext(ctx, "GET", "/metrics", nil))
 		m := regexp.MustCompile(`(?m)^` + name + ` (\d+)$`).FindStringSubmatch(w.Body.String())
@@ -41,7 +41,7 @@ func testJournalMetrics(t *testing.T) {
 	if c.Journal, err = journal.Open(journal.Config{Dir: t.TempDir()}); err != nil {
 		t.Fatal(err)
 	}
-	s, err := c.NewSession(nil)
+	s, err := NewSession(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/prod/star/records"
 )
 
 // starTTL bounds a star's session: so long the streams of a frozen star have no leader.
@@ -130,6 +131,9 @@ func (s *Star) MayHaveExpired(stream uint64, maxAge core.Ms) bool {
 	return maxAge != 0 && s.recent.Oldest(stream)+maxAge <= s.c.Now()+s.c.Dials.Skew
 }
 
+// Name is the name of the star, which outlives its processes.
+func (s *Star) Name() string { return s.id }
+
 // Process names this start of the star, as its registration does.
 func (s *Star) Process() string {
 	s.mu.Lock()
@@ -140,7 +144,7 @@ func (s *Star) Process() string {
 func (s *Star) open(ctx context.Context, r serve.Request) (next uint64, err error) {
 	a, err := s.sendRequest(ctx, r)
 	if err == nil && a.Outcome != serve.Opened {
-		err = ReasonError(a.Reason)
+		err = records.ReasonError(a.Reason)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("open stream %d on star %s: %w", r.Stream, s.id, err)

@@ -49,9 +49,9 @@ func (l *Left) add(m *format.BatchMarker) {
 func ObjectSize(w format.FooterWindow) int64 { return w.Off + w.Len + format.TrailerSize }
 
 // LeftOf adds up what the slots of each star wait for.
-func (c *Metadata) LeftOf(ctx context.Context) (stars map[string]*Left, err error) {
+func LeftOf(ctx context.Context, c *Metadata) (stars map[string]*Left, err error) {
 	stars = map[string]*Left{}
-	err = c.batchMarks(ctx, func(k keys.Due, m format.BatchMarker) {
+	err = batchMarks(ctx, c, func(k keys.Due, m format.BatchMarker) {
 		if stars[k.Star] == nil {
 			stars[k.Star] = &Left{}
 		}
@@ -61,15 +61,6 @@ func (c *Metadata) LeftOf(ctx context.Context) (stars map[string]*Left, err erro
 		return nil, fmt.Errorf("read what stars have left: %w", err)
 	}
 	return stars, nil
-}
-
-// LeftOf is what the slots of one star wait for.
-func (s *Session) LeftOf(ctx context.Context, star string) (Left, error) {
-	all, err := s.c.LeftOf(ctx)
-	if l := all[star]; l != nil {
-		return *l, err
-	}
-	return Left{}, err
 }
 
 // watchedBytes is the size of what a marker watches; 0: the marker does not say.
@@ -87,4 +78,13 @@ func watchedBytes(q keys.Queue, val string) int64 {
 		}
 	}
 	return 0
+}
+
+// LeftOfStar is what the slots of one star wait for.
+func LeftOfStar(ctx context.Context, c *Metadata, star string) (Left, error) {
+	all, err := LeftOf(ctx, c)
+	if l := all[star]; l != nil {
+		return *l, err
+	}
+	return Left{}, err
 }

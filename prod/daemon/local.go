@@ -1,12 +1,6 @@
 package daemon
 
-import (
-	"nova/core"
-	"nova/internal/shipped"
-)
-
-// DefaultDials are the dials of a process without flags.
-func DefaultDials() core.Dials { return shipped.Dials() }
+import "nova/core"
 
 // Local is the dials of a cluster that lives in one process, over stores on
 // loopback: the demo's and nova dev's. Everything that takes minutes or hours

@@ -13,6 +13,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/prod/star/records"
 )
 
 // MissingRange is a range of records that no store has intact. The records are not given up:
@@ -76,13 +77,13 @@ type missingSlot struct {
 
 // Missing calls f for every range of records that has no intact copy: first for those in slots that
 // are gone, then for the others.
-func (c *Metadata) Missing(ctx context.Context, f func(MissingRange) error) error {
+func Missing(ctx context.Context, c *Metadata, f func(MissingRange) error) error {
 	slots := map[slotID]*missingSlot{}
-	if err := c.missingInSlots(ctx, slots, f); err != nil {
+	if err := missingInSlots(ctx, c, slots, f); err != nil {
 		return err
 	}
 	from, end := keys.DamagedRecordsRange()
-	return c.damagedRanges(ctx, from, end, func(m MissingRange) error {
+	return damagedRanges(ctx, c, from, end, func(m MissingRange) error {
 		if slots[slotID{m.Slots.Star, m.Slots.Epoch, m.Slots.From}] != nil {
 			return nil
 		}
@@ -93,9 +94,9 @@ func (c *Metadata) Missing(ctx context.Context, f func(MissingRange) error) erro
 // missingInSlots calls f for the records in slots that batch markers call missing, stream by stream,
 // and then for those slots in which no stream has records any more, or which are not absorbed. It adds
 // the slots to a map. If there are any, it reads all refs of the cluster.
-func (c *Metadata) missingInSlots(ctx context.Context, slots map[slotID]*missingSlot, f func(MissingRange) error) error {
+func missingInSlots(ctx context.Context, c *Metadata, slots map[slotID]*missingSlot, f func(MissingRange) error) error {
 	var order []slotID
-	if err := c.batchMarks(ctx, func(k keys.Due, m format.BatchMarker) {
+	if err := batchMarks(ctx, c, func(k keys.Due, m format.BatchMarker) {
 		for _, s := range m.Slots {
 			if s.State == format.SlotMissing || s.State == format.SlotAccepted {
 				id := slotID{k.Star, k.Epoch, s.Slot}
@@ -115,7 +116,7 @@ func (c *Metadata) missingInSlots(ctx context.Context, slots map[slotID]*missing
 		}
 		for _, m := range missingOf(&row, slots) {
 			if id != at.ID {
-				address, err := c.address(ctx, id)
+				address, err := addressOf(ctx, c, id)
 				if err != nil {
 					return err
 				}
@@ -141,7 +142,7 @@ func (c *Metadata) missingInSlots(ctx context.Context, slots map[slotID]*missing
 	for _, id := range order {
 		s := slots[id]
 		m := MissingRange{Slots: admin.Loss{Star: id.star, Epoch: id.epoch, From: id.slot, To: id.slot + 1}, Since: s.since, Accepted: s.accepted}
-		if m.Unabsorbed, err = c.isUnabsorbed(ctx, id); err == nil && (!s.named || m.Unabsorbed) {
+		if m.Unabsorbed, err = isUnabsorbed(ctx, c, id); err == nil && (!s.named || m.Unabsorbed) {
 			err = f(m)
 		}
 		if err != nil {
@@ -152,7 +153,7 @@ func (c *Metadata) missingInSlots(ctx context.Context, slots map[slotID]*missing
 }
 
 // isUnabsorbed reports whether a slot is at or above its chain's checkpoint.
-func (c *Metadata) isUnabsorbed(ctx context.Context, id slotID) (yes bool, err error) {
+func isUnabsorbed(ctx context.Context, c *Metadata, id slotID) (yes bool, err error) {
 	key := keys.ChainHead(id.star, id.epoch)
 	_, err = c.Rows(ctx, 0, key, key+"\x00", func(r core.Row) error {
 		head, damaged := format.DecodeChainHead(r.Val) // nova verify reports such a row
@@ -186,7 +187,7 @@ func missingOf(row *format.Ref, slots map[slotID]*missingSlot) (runs []MissingRa
 }
 
 // batchMarks calls f for every batch marker that decodes.
-func (c *Metadata) batchMarks(ctx context.Context, f func(keys.Due, format.BatchMarker)) error {
+func batchMarks(ctx context.Context, c *Metadata, f func(keys.Due, format.BatchMarker)) error {
 	for shard := range c.Dials.Shards {
 		from, end := keys.MarkersRange(keys.Denorm, shard)
 		if _, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
@@ -202,8 +203,8 @@ func (c *Metadata) batchMarks(ctx context.Context, f func(keys.Due, format.Batch
 	return nil
 }
 
-// address is bucket/name of a stream, "" where it is deleted.
-func (c *Metadata) address(ctx context.Context, id uint64) (address string, err error) {
+// addressOf is bucket/name of a stream, "" where it is deleted.
+func addressOf(ctx context.Context, c *Metadata, id uint64) (address string, err error) {
 	key := keys.Stream(id)
 	_, err = c.Rows(ctx, 0, key, key+"\x00", func(r core.Row) error {
 		s, err := format.DecodeStream(r.Val)
@@ -225,8 +226,8 @@ type AcceptedRange struct {
 // or all that are missing now, also in settled objects, if it names no star. An auditor looks for each slot once more before,
 // and settles those that are back. AcceptLost waits until auditors have done so. If ctx ends
 // before, the error is ErrUndecided, and the acceptance stands.
-func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []AcceptedRange, err error) {
-	if err := s.c.Missing(ctx, func(m MissingRange) error {
+func AcceptLost(ctx context.Context, s *Session, loss admin.Loss) (ranges []AcceptedRange, err error) {
+	if err := Missing(ctx, s.Cluster.Metadata, func(m MissingRange) error {
 		if loss.Star == "" || loss.Wants(m.Slots.Star, m.Slots.Epoch) && m.Slots.From < loss.End() && m.Slots.To > loss.From {
 			ranges = append(ranges, AcceptedRange{MissingRange: m})
 		}
@@ -245,29 +246,29 @@ func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []Acc
 	}
 	accepted := map[slotID]bool{}
 	for i := range losses {
-		if err := s.acceptLoss(ctx, &losses[i], accepted); err != nil {
+		if err := acceptLoss(ctx, s.Cluster, &losses[i], accepted); err != nil {
 			return nil, err
 		}
 	}
 	if len(accepted) == 0 && !slices.ContainsFunc(ranges, func(r AcceptedRange) bool { return r.Row != "" }) {
 		return nil, fmt.Errorf("accept a loss: no marker of these slots waits for them any more: "+
 			"list again what is missing; %s names markers that are parked",
-			s.c.Spell.Command("nova parked ls"))
+			s.Cluster.Spell.Command("nova parked ls"))
 	}
 	for waiting := true; waiting; {
 		var err error
-		if waiting, err = s.c.awaitsAuditor(ctx, accepted); err != nil {
+		if waiting, err = awaitsAuditor(ctx, s.Cluster.Metadata, accepted); err != nil {
 			return nil, err
 		}
 		if waiting {
 			select {
-			case <-time.After(time.Duration(s.c.Dials.PollEvery) * time.Millisecond):
+			case <-time.After(time.Duration(s.Cluster.Dials.PollEvery) * time.Millisecond):
 			case <-ctx.Done():
-				return nil, fmt.Errorf("%w: the loss is accepted, and no auditor has looked at the slots yet: does one run? %w", ErrUndecided, ctx.Err())
+				return nil, fmt.Errorf("%w: the loss is accepted, and no auditor has looked at the slots yet: does one run? %w", records.ErrUndecided, ctx.Err())
 			}
 		}
 	}
-	if err := s.acceptRanges(ctx, ranges); err != nil {
+	if err := acceptRanges(ctx, s, ranges); err != nil {
 		return nil, err
 	}
 	return ranges, nil
@@ -275,9 +276,9 @@ func (s *Session) AcceptLost(ctx context.Context, loss admin.Loss) (ranges []Acc
 
 // awaitsAuditor reports whether one of the accepted slots has yet to be looked for. While a later slot
 // of a chain is missing and not absorbed, nothing more happens to those before it.
-func (c *Metadata) awaitsAuditor(ctx context.Context, accepted map[slotID]bool) (bool, error) {
+func awaitsAuditor(ctx context.Context, c *Metadata, accepted map[slotID]bool) (bool, error) {
 	var waiting, missing []slotID
-	if err := c.batchMarks(ctx, func(k keys.Due, m format.BatchMarker) {
+	if err := batchMarks(ctx, c, func(k keys.Due, m format.BatchMarker) {
 		for _, x := range m.Slots {
 			switch id := (slotID{k.Star, k.Epoch, x.Slot}); {
 			case x.State == format.SlotAccepted && accepted[id]:
@@ -290,7 +291,7 @@ func (c *Metadata) awaitsAuditor(ctx context.Context, accepted map[slotID]bool) 
 		return false, err
 	}
 	for _, id := range missing {
-		blocks, err := c.isUnabsorbed(ctx, id)
+		blocks, err := isUnabsorbed(ctx, c, id)
 		if err != nil {
 			return false, err
 		}
@@ -299,43 +300,12 @@ func (c *Metadata) awaitsAuditor(ctx context.Context, accepted map[slotID]bool) 
 	return len(waiting) > 0, nil
 }
 
-// acceptLoss writes down that a loss is accepted, and adds the slots that it covers.
-func (s *Session) acceptLoss(ctx context.Context, loss *admin.Loss, accepted map[slotID]bool) error {
-	// The markers get new dates. As for an auditor, the clock must agree with the stores'.
-	h, err := s.c.OperatorHost("operator", nil, s.c.Log)
-	if err != nil {
-		return fmt.Errorf("accept a loss: %w", err)
-	}
-	var m admin.AcceptLoss
-	v := core.Working
-	err = h.Run(ctx, func(t core.Turn) bool {
-		v = m.Step(t, &h.env, loss)
-		return v != core.Working
-	})
-	if err != nil {
-		h.endAsCrash()
-		return fmt.Errorf("accept a loss: %w: %w", ErrUndecided, err)
-	}
-	if err := h.releaseLeases(ctx); err != nil {
-		return err
-	}
-	if v != core.Done {
-		return fmt.Errorf("accept a loss: %w: does the metastore answer? Give the order again", ErrUndecided)
-	}
-	for _, a := range m.Accepted {
-		for _, slot := range a.Slots {
-			accepted[slotID{a.Star, a.Epoch, slot}] = true
-		}
-	}
-	return nil
-}
-
 // lostIn counts the records of a range of which readers are told that they are lost.
-func (s *Session) lostIn(ctx context.Context, m *MissingRange) (n uint64, err error) {
+func lostIn(ctx context.Context, s *Session, m *MissingRange) (n uint64, err error) {
 	for next := m.First; m.Stream != "" && next <= m.Last; {
 		p, err := s.planRead(ctx, m.ID, next, m.Last+1-next)
 		var trimmed *Trimmed
-		switch reason := Reason(err); {
+		switch reason := records.Reason(err); {
 		case errors.As(err, &trimmed):
 			next = trimmed.First
 			continue
@@ -352,4 +322,35 @@ func (s *Session) lostIn(ctx context.Context, m *MissingRange) (n uint64, err er
 		next = p.Next
 	}
 	return n, nil
+}
+
+// acceptLoss writes down that a loss is accepted, and adds the slots that it covers.
+func acceptLoss(ctx context.Context, c *Cluster, loss *admin.Loss, accepted map[slotID]bool) error {
+	// The markers get new dates. As for an auditor, the clock must agree with the stores'.
+	h, err := c.OperatorHost("operator", nil, c.Log)
+	if err != nil {
+		return fmt.Errorf("accept a loss: %w", err)
+	}
+	var m admin.AcceptLoss
+	v := core.Working
+	err = h.Run(ctx, func(t core.Turn) bool {
+		v = m.Step(t, &h.env, loss)
+		return v != core.Working
+	})
+	if err != nil {
+		h.endAsCrash()
+		return fmt.Errorf("accept a loss: %w: %w", records.ErrUndecided, err)
+	}
+	if err := h.releaseLeases(ctx); err != nil {
+		return err
+	}
+	if v != core.Done {
+		return fmt.Errorf("accept a loss: %w: does the metastore answer? Give the order again", records.ErrUndecided)
+	}
+	for _, a := range m.Accepted {
+		for _, slot := range a.Slots {
+			accepted[slotID{a.Star, a.Epoch, slot}] = true
+		}
+	}
+	return nil
 }

@@ -42,12 +42,12 @@ func (m *measures) ready() *measures {
 }
 
 // Include adds metrics to Collectors. It must not run beside that.
-func (t *Tally) Include(more ...prometheus.Collector) {
+func (t *Counters) Include(more ...prometheus.Collector) {
 	t.measures.others = append(t.measures.others, more...)
 }
 
 // Collectors returns the histograms of the process, and the metrics that were included.
-func (t *Tally) Collectors() []prometheus.Collector {
+func (t *Counters) Collectors() []prometheus.Collector {
 	m := t.measures.ready()
 	return append([]prometheus.Collector{m.requests, m.duties, m.refScans, m.served, m.unknown}, m.others...)
 }
@@ -64,7 +64,7 @@ func (m *measures) answered(e core.Effect, r core.Reply, took time.Duration) {
 }
 
 // Serve measures the requests that a handler serves.
-func (t *Tally) Serve(h http.Handler) http.Handler {
+func (t *Counters) Serve(h http.Handler) http.Handler {
 	served := t.measures.ready().served
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		began, answer := time.Now(), &measuredAnswer{ResponseWriter: w, code: http.StatusOK}
@@ -78,7 +78,7 @@ func (t *Tally) Serve(h http.Handler) http.Handler {
 }
 
 // CountUnknownHeader counts a header of S2 that a client has sent, and that Nova does not know.
-func (t *Tally) CountUnknownHeader() { t.measures.ready().unknown.Inc() }
+func (t *Counters) CountUnknownHeader() { t.measures.ready().unknown.Inc() }
 
 // measuredAnswer remembers the code of an answer.
 type measuredAnswer struct {

@@ -15,12 +15,12 @@ import (
 // Metadata is the rows of a cluster, without its buckets.
 type Metadata struct {
 	*Base
-	meta    meta.Database
+	Meta    meta.Database
 	checked meta.Database // for whoever writes: behind the gate, once there is one
 }
 
 func newMetadata(base *Base, db meta.Database) *Metadata {
-	return &Metadata{Base: base, meta: db, checked: db}
+	return &Metadata{Base: base, Meta: db, checked: db}
 }
 
 // OpenMetastore opens a cluster without its stores, for those who only look at what the
@@ -58,21 +58,21 @@ func (c *Metadata) metastore() (meta.Session, error) {
 
 // Count counts the rows of [from, end).
 func (c *Metadata) Count(ctx context.Context, from, end string) (int64, error) {
-	return c.meta.Count(ctx, from, end)
+	return c.Meta.Count(ctx, from, end)
 }
 
 // Rows calls f for every row in [from, end) at one revision (0: the newest), in the order of
 // their keys, and returns the revision. An empty end stands for the last row of the cluster.
 // Rows is for people who look at a live metastore, not for a path that must be quick.
 func (c *Metadata) Rows(ctx context.Context, rev int64, from, end string, f func(core.Row) error) (int64, error) {
-	return meta.ScanRows(ctx, c.meta, rev, from, end, f)
+	return meta.ScanRows(ctx, c.Meta, rev, from, end, f)
 }
 
 // FirstRows returns the first rows in [from, end), up to a limit, and whether there are more.
 func (c *Metadata) FirstRows(ctx context.Context, from, end string, limit int) (core.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, meta.ScanTimeout)
 	defer cancel()
-	return c.meta.Rows(ctx, 0, from, end, limit)
+	return c.Meta.Rows(ctx, 0, from, end, limit)
 }
 
 // row reads one row. Rev 0 means that it is absent.
@@ -87,7 +87,7 @@ func (c *Metadata) Markers(ctx context.Context) (map[string]int64, error) {
 	for q := range keys.Queue(keys.Queues) {
 		from, _ := keys.MarkersRange(q, 0)
 		_, end := keys.MarkersRange(q, keys.MaxShards-1)
-		n, err := c.meta.Count(ctx, from, end)
+		n, err := c.Meta.Count(ctx, from, end)
 		if err != nil {
 			return nil, fmt.Errorf("count the markers of queue %s: %w", q, err)
 		}

@@ -14,7 +14,7 @@ import (
 
 // Metrics serves a process's metrics for Prometheus: what its machines have counted, and what it knows of its
 // cluster. c may be nil.
-func Metrics(t *Tally, c *Cluster) http.Handler {
+func Metrics(t *Counters, c *Cluster) http.Handler {
 	registry := prometheus.NewRegistry()
 	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "nova_build_info", Help: "Version of the program, in the labels; always 1"}, []string{"version", "revision", "goversion"})
 	this := ThisBuild()
@@ -96,7 +96,7 @@ var noteCounters = []struct {
 	{"nova_star_epochs_minted_total", "chain epochs minted", []core.NoteKind{core.NoteMinted}, "", nil},
 }
 
-func countedMetrics(s scrape, t *Tally) {
+func countedMetrics(s scrape, t *Counters) {
 	for _, c := range noteCounters {
 		for i, kind := range c.of {
 			if c.label == "" {

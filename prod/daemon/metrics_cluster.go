@@ -55,11 +55,11 @@ func damageMetrics(s scrape, c *Cluster) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 	defer cancel()
-	if records, copies, err := c.CountDamage(ctx); err == nil {
+	if records, copies, err := CountDamage(ctx, c.Metadata); err == nil {
 		s.gauge("nova_damage_records", "chunks of slots, and settled objects, with records that have no intact copy and are not given up: the same in every auditor", float64(records))
 		s.gauge("nova_damage_copies", "slots and objects of backups or the change log whose copy in some store is missing or damaged: the same in every auditor", float64(copies))
 	}
-	if found, err := c.Violations(ctx); err == nil {
+	if found, err := RecordedViolations(ctx, c.Metadata); err == nil {
 		s.gauge("nova_invariant_violations", "violations of the invariants that the last nova verify --report has found: the same in every auditor", float64(found.Count))
 	}
 }

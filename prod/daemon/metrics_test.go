@@ -13,12 +13,13 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/shipped"
 	"nova/prod/auditlog"
 )
 
 // scraped reads a process's metrics as Prometheus does: each line's value by its
 // name and labels.
-func scraped(t *testing.T, tally *Tally, c *Cluster) map[string]float64 {
+func scraped(t *testing.T, tally *Counters, c *Cluster) map[string]float64 {
 	t.Helper()
 	h := Metrics(tally, c)
 	var w *httptest.ResponseRecorder
@@ -57,7 +58,7 @@ func exported(name, label, value string) string {
 //
 // Spec RC12, SR25, TC10, TD16.
 func TestTheSpecificationsMetrics(t *testing.T) {
-	tally := &Tally{}
+	tally := &Counters{}
 	before := scraped(t, tally, nil)
 	for i, x := range []struct {
 		name, label, value string
@@ -104,9 +105,9 @@ func TestTheSpecificationsMetrics(t *testing.T) {
 // Spec SR29.
 func TestQueueMetrics(t *testing.T) { synctest.Test(t, testQueueMetrics) }
 func testQueueMetrics(t *testing.T) {
-	c, stores := clusterOn(t, DefaultDials())
-	stores.AllowDamage()                            // The markers name nothing.
-	c.Auditing.begin(&auditlog.Diary{Process: "a"}) // it holds every shard: no other is registered
+	c, stores := clusterOn(t, shipped.Dials())
+	stores.AllowDamage()                          // The markers name nothing.
+	c.Auditing.begin(&auditlog.Log{Process: "a"}) // it holds every shard: no other is registered
 	m, err := c.metastore()
 	if err != nil {
 		t.Fatal(err)
@@ -128,7 +129,7 @@ func testQueueMetrics(t *testing.T) {
 	if _, err := m.Txn(t.Context(), ws); err != nil {
 		t.Fatal(err)
 	}
-	tally := &Tally{}
+	tally := &Counters{}
 	tally.AddNote(core.Note{Kind: core.NoteDutyRun, N: 1, Key: "reap"})
 	tally.AddNote(core.Note{Kind: core.NoteDutyBackoff, N: 1, Key: keys.DueReap(0, 1, "data/b/x")})
 	tally.AddNote(core.Note{Kind: core.NoteDutyParked, N: 1, Key: keys.DueTeardown(0, 1, 5, false)})

@@ -94,7 +94,7 @@ func (c *Buckets) checkMove(ctx context.Context, s *store.Store) (needsProbe boo
 }
 
 func (c *Metadata) readProgress(ctx context.Context) (copies.Progress, error) {
-	return ReadProgress(ctx, c.meta, c.identity.Cluster)
+	return ReadProgress(ctx, c.Meta, c.identity.Cluster)
 }
 
 // ReadProgress returns the zero value for a metastore that does not hold the cluster. It goes by the stamp and the
@@ -126,7 +126,7 @@ func ReadProgress(ctx context.Context, db meta.Database, of format.Cluster) (p c
 			return nil
 		})
 		if err != nil {
-			return p, failedRead{err}
+			return p, failedRead{Err: err}
 		}
 	}
 	if m.ID != of.ID {

@@ -20,14 +20,14 @@ func TestDirectedTestsBeginWithTheRowsOfANewCluster(t *testing.T) {
 
 func testDirectedTestsBeginWithTheRowsOfANewCluster(t *testing.T) {
 	c := cluster(t)
-	star, err := c.StartStar(StarConfig{ID: "s"})
+	star, err := StartStar(c, StarConfig{ID: "s"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := star.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	stored, err := c.meta.Rows(t.Context(), 0, "a", "{", 1000)
+	stored, err := c.Meta.Rows(t.Context(), 0, "a", "{", 1000)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ type Node struct {
 
 // Nodes lists the auditors that are alive, and every star that is alive, has a
 // chain record, or is decommissioned, at one revision.
-func (c *Metadata) Nodes(ctx context.Context) ([]Node, error) {
+func Nodes(ctx context.Context, c *Metadata) ([]Node, error) {
 	f := nodeFold{stars: map[string]*Node{}}
 	var rev int64
 	cluster := func() (from, end string) { return keys.ClusterKey, keys.ClusterKey + "\x00" }

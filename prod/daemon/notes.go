@@ -35,7 +35,7 @@ const slotDropped = "a cut drops an intact slot: its records were never acknowle
 	"unless a bucket has lost an object of this chain. It is kept for a day after the cut"
 
 // countAndLog counts a note, and logs it if it is one to be said.
-func countAndLog(t *Tally, log *slog.Logger) func(core.Note) {
+func countAndLog(t *Counters, log *slog.Logger) func(core.Note) {
 	return func(n core.Note) {
 		if n.Kind == core.NoteLost && n.Key == "" { // A reader has met a loss that was reported before.
 			return

@@ -15,7 +15,7 @@ import (
 // Spec OR7, C25, R18.
 func TestWhatIsSaid(t *testing.T) {
 	var out bytes.Buffer
-	tally := &Tally{}
+	tally := &Counters{}
 	note := countAndLog(tally, slog.New(slog.NewTextHandler(&out, nil)))
 	for _, x := range []struct {
 		n    core.Note

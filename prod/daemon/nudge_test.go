@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/shipped"
 )
 
 // A marker that is armed between two looks is taken when it is ripe, long before
@@ -17,12 +18,12 @@ import (
 // the duty's work is done twice.
 func TestAnAuditorIsNudged(t *testing.T) { synctest.Test(t, testAnAuditorIsNudged) }
 func testAnAuditorIsNudged(t *testing.T) {
-	d := DefaultDials()
+	d := shipped.Dials()
 	d.PollEvery = 120_000
 	c, _ := clusterOn(t, d)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second) // before the first poll
 	defer cancel()
-	tally := &Tally{}
+	tally := &Counters{}
 	m, err := c.metastore()
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +47,7 @@ func testAnAuditorIsNudged(t *testing.T) {
 		}
 	}
 	arm(1, WallClock()) // for the first pass
-	a, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally})
+	a, err := StartAuditor(c, AuditorConfig{ID: "a", Counters: tally})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,12 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/verify"
+	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 )
 
 func TestNodesOfRows(t *testing.T) {
@@ -71,10 +75,10 @@ func TestAStarIsDecommissioned(t *testing.T) {
 	synctest.Test(t, testAStarIsDecommissioned)
 }
 func testAStarIsDecommissioned(t *testing.T) {
-	c, _ := clusterOn(t, memstores.ForLongWaits(DefaultDials()))
+	c, _ := clusterOn(t, memstores.ForLongWaits(shipped.Dials()))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 	defer cancel()
-	s, err := c.NewSession(nil)
+	s, err := NewSession(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,15 +86,15 @@ func testAStarIsDecommissioned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tally := &Tally{}
-	star, err := c.StartStar(StarConfig{ID: "s1", Tally: tally})
+	tally := &Counters{}
+	star, err := StartStar(c, StarConfig{ID: "s1", Counters: tally})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := star.Open(ctx, id); err != nil {
 		t.Fatal(err)
 	}
-	var last *Pending
+	var last *ingest.Pending
 	for i := range 100 {
 		if last, err = star.Append(ctx, id, Bodies(fmt.Appendf(nil, "record %d", i))); err != nil {
 			t.Fatal(err)
@@ -100,7 +104,7 @@ func testAStarIsDecommissioned(t *testing.T) {
 		t.Fatalf("the last record is at %+v, %v", a, err)
 	}
 	order := admin.Order{Star: "s1", Wait: true}
-	done, r, err := s.Decommission(ctx, order, nil)
+	done, r, err := Decommission(ctx, s.Cluster, order, nil)
 	if done || err != nil || len(r.Blockers) != 1 || r.Blockers[0].Reason != admin.NotDrained {
 		t.Fatalf("of a star that lives: %v %+v, %v", done, r, err)
 	}
@@ -109,11 +113,11 @@ func testAStarIsDecommissioned(t *testing.T) {
 	if err := stop.Run(); err != nil || tally.Of(core.NoteChainClosed) != 1 {
 		t.Fatalf("the shutdown has armed no settle marker: %v", err)
 	}
-	aud, err := c.StartAuditor(AuditorConfig{ID: "aud"})
+	aud, err := StartAuditor(c, AuditorConfig{ID: "aud"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if done, r, err = s.Decommission(ctx, order, nil); !done || err != nil || r.Reaped != 1 {
+	if done, r, err = Decommission(ctx, s.Cluster, order, nil); !done || err != nil || r.Reaped != 1 {
 		t.Fatalf("%v %+v, %v", done, r, err)
 	}
 	var left []string
@@ -125,23 +129,23 @@ func testAStarIsDecommissioned(t *testing.T) {
 	}); err != nil || !slices.Equal(left, []string{keys.Decommission("s1")}) {
 		t.Errorf("left: %v, %v", left, err)
 	}
-	if star, err = c.StartStar(StarConfig{ID: "s1"}); err != nil {
+	if star, err = StartStar(c, StarConfig{ID: "s1"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := star.Open(ctx, id); Reason(err) != serve.Gone {
+	if _, err := star.Open(ctx, id); records.Reason(err) != serve.Gone {
 		t.Errorf("an open on the star that is gone: %v", err)
 	}
 	if err := star.Close(ctx); err != nil {
 		t.Error(err)
 	}
 	n := 0
-	if next, err := s.Read(ctx, id, 0, 0, func(*Record) error { n++; return nil }); err != nil || next != 100 || n != 100 {
+	if next, err := s.Read(ctx, id, 0, 0, func(*records.Record) error { n++; return nil }); err != nil || next != 100 || n != 100 {
 		t.Errorf("read %d records, to %d, %v", n, next, err)
 	}
 	if err := aud.Close(ctx); err != nil {
 		t.Error(err)
 	}
-	if v, err := c.Verify(ctx, VerifyOptions{Again: 10 * time.Millisecond}); err != nil || !v.OK {
+	if v, err := Verify(ctx, c, verify.Options{Again: 10 * time.Millisecond}); err != nil || !v.OK {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
 	if err := s.Close(ctx); err != nil {
@@ -155,11 +159,11 @@ func testAStarIsDecommissioned(t *testing.T) {
 // Spec G8.
 func TestAParkedMarkerIsPutBack(t *testing.T) { synctest.Test(t, testAParkedMarkerIsPutBack) }
 func testAParkedMarkerIsPutBack(t *testing.T) {
-	c, stores := clusterOn(t, DefaultDials())
+	c, stores := clusterOn(t, shipped.Dials())
 	stores.AllowDamage()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
 	defer cancel()
-	s, err := c.NewSession(nil)
+	s, err := NewSession(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,13 +179,13 @@ func testAParkedMarkerIsPutBack(t *testing.T) {
 	if _, err := m.Txn(ctx, []core.Write{core.Put(keys.Trim(id), "\xff damaged"), core.Put(marker, format.RetentionMarker{}.Encode())}); err != nil {
 		t.Fatal(err)
 	}
-	a, err := c.StartAuditor(AuditorConfig{ID: "a"})
+	a, err := StartAuditor(c, AuditorConfig{ID: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	parked := func(duty string) (all []ParkedMarker) {
 		t.Helper()
-		if err := c.Parked(ctx, duty, func(p ParkedMarker) error { all = append(all, p); return nil }); err != nil {
+		if err := Parked(ctx, c.Metadata, duty, func(p ParkedMarker) error { all = append(all, p); return nil }); err != nil {
 			t.Fatal(err)
 		}
 		return all
@@ -197,10 +201,10 @@ func testAParkedMarkerIsPutBack(t *testing.T) {
 	if _, err := m.Txn(ctx, []core.Write{core.Del(keys.Trim(id))}); err != nil {
 		t.Fatal(err)
 	}
-	if u, err := s.Unpark(ctx, admin.Unparking{OneQueue: true, Queue: keys.Reap}); err != nil || u.PutBack+u.Stays+u.Moot != 0 {
+	if u, err := Unpark(ctx, s.Cluster, admin.Unparking{OneQueue: true, Queue: keys.Reap}); err != nil || u.PutBack+u.Stays+u.Moot != 0 {
 		t.Errorf("of another duty: %+v, %v", u, err)
 	}
-	if u, err := s.Unpark(ctx, admin.Unparking{Key: p[0].Key}); err != nil || u.PutBack != 1 || u.Stays != 0 {
+	if u, err := Unpark(ctx, s.Cluster, admin.Unparking{Key: p[0].Key}); err != nil || u.PutBack != 1 || u.Stays != 0 {
 		t.Fatalf("%+v, %v", u, err)
 	}
 	// The duty takes it and arms its next, a policy from now.

@@ -47,7 +47,7 @@ func (c *Cluster) askWhetherBack(what string) {
 	switch what {
 	case driver.MetastoreAnswers:
 		op = core.Get(keys.GenerationKey)
-		r, err = c.meta.Rows(ctx, 0, keys.GenerationKey, keys.GenerationKey+"\x00", 1)
+		r, err = c.Meta.Rows(ctx, 0, keys.GenerationKey, keys.GenerationKey+"\x00", 1)
 	case driver.MetastoreSpace:
 		op, r, err = c.askForSpace(ctx)
 	default:

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/shipped"
 	"nova/prod/driver"
 )
 
@@ -33,7 +34,7 @@ func (g *gone) Do(context.Context, core.Op, *driver.Body) (core.Reply, error) {
 func TestAnOutageEndsForAnIdleProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &gone{}
-		b := &Buckets{Base: newBase(DefaultDials(), slog.New(slog.DiscardHandler)), objects: map[core.Store]driver.ObjectStore{"s": s}}
+		b := &Buckets{Base: newBase(shipped.Dials(), slog.New(slog.DiscardHandler)), objects: map[core.Store]driver.ObjectStore{"s": s}}
 		c := b.WithRows(nil)
 		op := core.Stat(core.Obj{Store: "s", Key: "k"})
 		for range 10 {
@@ -58,7 +59,7 @@ func TestAnOutageEndsForAnIdleProcess(t *testing.T) {
 func TestTheStoresShowTheirClock(t *testing.T) { synctest.Test(t, testTheStoresShowTheirClock) }
 func testTheStoresShowTheirClock(t *testing.T) {
 	c := cluster(t)
-	if err := newClockGuard(c.Buckets).checkClock(t.Context(), "transactions", 1); err != nil {
+	if err := NewClockCheck(c.Buckets).checkClock(t.Context(), "transactions", 1); err != nil {
 		t.Error(err)
 	}
 	if _, known := c.s3.Skew(); !known {
@@ -97,7 +98,7 @@ func (s spoken) awaitLine(t *testing.T, text string) {
 // until it proves to be the cluster's; a wrong one is logged
 func TestAStoreThatIsAwayAtTheStart(t *testing.T) { synctest.Test(t, testAStoreThatIsAwayAtTheStart) }
 func testAStoreThatIsAwayAtTheStart(t *testing.T) {
-	_, stores := clusterOn(t, DefaultDials())
+	_, stores := clusterOn(t, shipped.Dials())
 	away := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	empty := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/xml")

@@ -9,6 +9,7 @@ import (
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/star/records"
 )
 
 // ParkedMarker is a marker that failed for good and waits for an operator.
@@ -22,7 +23,7 @@ type ParkedMarker struct {
 
 // Parked calls f for every parked marker of a duty ("": of every duty), in order
 // of their keys. A row that does not decode has that as its reason.
-func (c *Metadata) Parked(ctx context.Context, duty string, f func(ParkedMarker) error) error {
+func Parked(ctx context.Context, c *Metadata, duty string, f func(ParkedMarker) error) error {
 	from, end := keys.ParkRange()
 	_, err := c.Rows(ctx, 0, from, end, func(r core.Row) error {
 		m := ParkedMarker{Key: r.Key}
@@ -52,10 +53,10 @@ func (c *Metadata) Parked(ctx context.Context, duty string, f func(ParkedMarker)
 // Unpark gives duties their parked markers again; see admin.Unpark. An error wraps
 // ErrUndecided where it is not known of every marker what became of it: run it
 // again.
-func (s *Session) Unpark(ctx context.Context, o admin.Unparking) (admin.Unpark, error) {
+func Unpark(ctx context.Context, c *Cluster, o admin.Unparking) (admin.Unpark, error) {
 	var m admin.Unpark
 	// The markers get new dates. As for an auditor, the clock must agree with the stores'.
-	h, err := s.c.OperatorHost("operator", nil, s.c.Log)
+	h, err := c.OperatorHost("operator", nil, c.Log)
 	if err != nil {
 		return m, fmt.Errorf("put parked markers back: %w", err)
 	}
@@ -66,16 +67,16 @@ func (s *Session) Unpark(ctx context.Context, o admin.Unparking) (admin.Unpark, 
 	})
 	if err != nil {
 		h.endAsCrash()
-		return m, fmt.Errorf("put parked markers back: %w: %w", ErrUndecided, err)
+		return m, fmt.Errorf("put parked markers back: %w: %w", records.ErrUndecided, err)
 	}
 	if err := h.releaseLeases(ctx); err != nil {
 		return m, err
 	}
 	if m.PutBack+m.Moot > 0 {
-		s.c.backUpOrder(ctx)
+		backUpOrder(ctx, c)
 	}
 	if v != core.Done {
-		return m, fmt.Errorf("put parked markers back: %w: do the metastore and the stores answer? Markers get new dates, and so the stores' clocks are asked", ErrUndecided)
+		return m, fmt.Errorf("put parked markers back: %w: do the metastore and the stores answer? Markers get new dates, and so the stores' clocks are asked", records.ErrUndecided)
 	}
 	return m, nil
 }

@@ -51,9 +51,9 @@ func OpenPast(ctx context.Context, c Config, o RestoreOptions, h Hold) (*Past, e
 	if err == nil {
 		// CheckHome wants the home first. A renewal of the hold reads the identity too.
 		p.hold.turn <- struct{}{}
-		p.cluster.identity.Stores = p.cluster.Stores.ByClass[core.Standard]
+		p.cluster.TakeStoresAsGiven()
 		<-p.hold.turn
-		p.Session, err = p.cluster.newSession(nil, func() core.Ms { return o.Until })
+		p.Session, err = newSession(p.cluster, nil, func() core.Ms { return o.Until })
 	}
 	if err != nil {
 		p.Close()
@@ -64,7 +64,7 @@ func OpenPast(ctx context.Context, c Config, o RestoreOptions, h Hold) (*Past, e
 
 func openPast(ctx context.Context, c Config, o *RestoreOptions) (p *Past, err error) {
 	p = &Past{}
-	c.Meta, c.Looks, o.AcceptLoss = &p.rows, true, true
+	c.Meta, c.ReadOnly, o.AcceptLoss = &p.rows, true, true
 	var r Restored
 	p.cluster, _, err = r.open(ctx, c, o)
 	p.isUnusedCopy = r.source.unused
@@ -152,7 +152,7 @@ func (p *Past) Describe(ctx context.Context, name string, about Recovery) {
 }
 
 // Cluster says whose past this is.
-func (p *Past) Cluster() format.Cluster { return p.cluster.identity.Cluster }
+func (p *Past) Cluster() format.Cluster { return p.cluster.Identity().Cluster }
 
 // LastDeletion returns when a stream of a name was last deleted before the time, or 0. The rows show
 // that only until its teardown has ended.

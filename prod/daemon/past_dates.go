@@ -23,7 +23,7 @@ func (p *Past) judgeDates(ctx context.Context, late []restore.LateSlot, until co
 	c := p.cluster
 	for _, l := range late {
 		key := keys.Slot(l.Star, l.Epoch, l.Slot)
-		written, err := c.firstWritten(ctx, l.Class, key)
+		written, err := firstWritten(ctx, c.Buckets, l.Class, key)
 		switch {
 		case err != nil:
 			return err
@@ -33,7 +33,7 @@ func (p *Past) judgeDates(ctx context.Context, late []restore.LateSlot, until co
 				"records from that slot on, and a time that is later by as much has them", key, (time.Duration(l.Date-written) * time.Millisecond).Round(time.Second))
 			p.Losses, p.OfSlots = append(p.Losses, l.What), append(p.OfSlots, l.SlotLoss)
 		case l.Earlier != 0:
-			earlier, unanswered := c.firstWritten(ctx, l.Class, keys.Slot(l.Star, l.Epoch, l.Earlier))
+			earlier, unanswered := firstWritten(ctx, c.Buckets, l.Class, keys.Slot(l.Star, l.Epoch, l.Earlier))
 			copied, untraced := p.copiedUntil(ctx)
 			if err := errors.Join(unanswered, untraced); err != nil {
 				return err
@@ -48,7 +48,7 @@ func (p *Past) judgeDates(ctx context.Context, late []restore.LateSlot, until co
 }
 
 // firstWritten returns the earliest time that a store of a class has for an object, or 0 if none has one.
-func (c *Buckets) firstWritten(ctx context.Context, class core.Class, key string) (first core.Ms, _ error) {
+func firstWritten(ctx context.Context, c *Buckets, class core.Class, key string) (first core.Ms, _ error) {
 	var unanswered error
 	for _, name := range c.Stores.ByClass[class] {
 		s, err := c.s3.Store(name, store.Bucket{Name: string(name), Express: class == core.Express})

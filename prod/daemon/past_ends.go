@@ -20,7 +20,7 @@ import (
 // absorbed, even those that ignore holds. So the backups are listed after the slots were read.
 
 // lostEnds returns a loss for each chain that the restore from a backup has ended too early.
-func (p *Past) lostEnds(ctx context.Context, h *host, from keys.Backup, o *restore.Order) (losses []restore.SlotLoss, _ error) {
+func (p *Past) lostEnds(ctx context.Context, h *Host, from keys.Backup, o *restore.Order) (losses []restore.SlotLoss, _ error) {
 	c := p.cluster
 	list, err := c.listBackups(ctx)
 	if err != nil {
@@ -47,7 +47,7 @@ func (p *Past) lostEnds(ctx context.Context, h *host, from keys.Backup, o *resto
 			return err
 		}
 		slot := keys.Slot(star, epoch, head.Cut)
-		absent, err := c.isAbsent(ctx, h, slices.DeleteFunc(consts.Stores, func(s core.Store) bool {
+		absent, err := isAbsent(ctx, c.Buckets, h, slices.DeleteFunc(consts.Stores, func(s core.Store) bool {
 			return slices.Contains(o.Lost, s) || slices.Contains(o.Retired, s)
 		}), slot)
 		if absent {
@@ -79,7 +79,7 @@ func (p *Past) SlotsBefore(ctx context.Context, in *Info, lost []restore.SlotLos
 }
 
 // isAbsent reports whether each of some stores says that it lacks an object.
-func (c *Buckets) isAbsent(ctx context.Context, h *host, stores []core.Store, key string) (absent bool, err error) {
+func isAbsent(ctx context.Context, c *Buckets, h *Host, stores []core.Store, key string) (absent bool, err error) {
 	for _, store := range stores {
 		outcome := h.driver.Do(ctx, core.Stat(core.Obj{Store: store, Key: key})).Outcome
 		if outcome == core.OK {
@@ -105,7 +105,7 @@ func (l *laterBackups) committed(ctx context.Context, key string, birth core.Ms)
 		for ; i < len(l.all) && err == nil; i++ {
 			b := l.all[i]
 			if _, read := l.heads[b]; !read {
-				l.heads[b], err = l.c.readHeads(ctx, b)
+				l.heads[b], err = readHeads(ctx, l.c, b)
 			}
 			if head, has := l.heads[b][key]; l.heads[b] != nil {
 				slots = max(slots, head.Checkpoint)
@@ -121,7 +121,7 @@ func (l *laterBackups) committed(ctx context.Context, key string, birth core.Ms)
 }
 
 // readHeads returns the heads of a backup's chains, or nil if it is damaged. Only the basins come before them.
-func (c *Buckets) readHeads(ctx context.Context, b keys.Backup) (map[string]format.ChainHead, error) {
+func readHeads(ctx context.Context, c *Buckets, b keys.Backup) (map[string]format.ChainHead, error) {
 	heads := map[string]format.ChainHead{}
 	_, end := keys.ChainsRange()
 	for part := uint32(0); ; part++ { // The cluster's row comes after them.

@@ -107,7 +107,7 @@ func (h *pastHold) take(ctx context.Context, b keys.Backup) (v core.Verdict, err
 		}
 		h.held.Store(m.Held && v == core.Done)
 		if h.held.Load() {
-			_ = h.c.deleteHolds(ctx, hold.Owner, hold.Until) // What stays ends by itself.
+			_ = deleteHolds(ctx, h.c, hold.Owner, hold.Until) // What stays ends by itself.
 			h.deleteFormer(ctx)
 		}
 		if err != nil || v != core.Again && !m.Unanswered {
@@ -128,7 +128,7 @@ func (h *pastHold) rename(ctx context.Context, name string, about Recovery) {
 }
 
 func (h *pastHold) deleteFormer(ctx context.Context) {
-	h.former = slices.DeleteFunc(h.former, func(owner uint32) bool { return h.c.deleteHolds(ctx, owner, math.MaxInt64) == nil })
+	h.former = slices.DeleteFunc(h.former, func(owner uint32) bool { return deleteHolds(ctx, h.c, owner, math.MaxInt64) == nil })
 }
 
 func (h *pastHold) write(ctx context.Context, hold keys.Hold) (*backup.TakeHold, core.Verdict, error) {
@@ -141,7 +141,7 @@ func (h *pastHold) write(ctx context.Context, hold keys.Hold) (*backup.TakeHold,
 func (h *pastHold) release(ctx context.Context) {
 	h.stop()
 	if h.For > 0 {
-		_ = h.c.deleteHolds(ctx, h.owner(), math.MaxInt64) // What stays ends by itself.
+		_ = deleteHolds(ctx, h.c, h.owner(), math.MaxInt64) // What stays ends by itself.
 		h.deleteFormer(ctx)
 	}
 }

@@ -56,7 +56,7 @@ func ReadHolds(list *backup.List, stores []core.Store, run func(driver.StepFunc)
 }
 
 // Holds lists the holds of recoveries.
-func (c *Buckets) Holds(ctx context.Context) ([]Held, error) {
+func Holds(ctx context.Context, c *Buckets) ([]Held, error) {
 	list, err := c.listBackups(ctx)
 	if err != nil {
 		return nil, err
@@ -71,12 +71,12 @@ func (c *Buckets) Holds(ctx context.Context) ([]Held, error) {
 }
 
 // EndHold deletes the holds of a recovery. One that still runs writes another with its next renewal.
-func (c *Buckets) EndHold(ctx context.Context, h Held) error {
-	return c.deleteHolds(ctx, h.owner, math.MaxInt64)
+func EndHold(ctx context.Context, c *Buckets, h Held) error {
+	return deleteHolds(ctx, c, h.owner, math.MaxInt64)
 }
 
 // deleteHolds deletes the holds of an owner that end before a time.
-func (c *Buckets) deleteHolds(ctx context.Context, owner uint32, until core.Ms) error {
+func deleteHolds(ctx context.Context, c *Buckets, owner uint32, until core.Ms) error {
 	host, err := c.BucketHost()
 	if err != nil {
 		return err

@@ -8,11 +8,12 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/prod/star/records"
 )
 
 // Read is Session.Read up to a sequence number, and may stop earlier. Records without an intact copy count as
 // lost at once: the rows of the past never learn that an operator has accepted their loss.
-func (p *Past) Read(ctx context.Context, id, next, end uint64, f func(*Record) error) (uint64, error) {
+func (p *Past) Read(ctx context.Context, id, next, end uint64, f func(*records.Record) error) (uint64, error) {
 	for {
 		at, err := p.Session.Read(ctx, id, next, end-next, f)
 		if !isUnreadable(err) {
@@ -25,7 +26,7 @@ func (p *Past) Read(ctx context.Context, id, next, end uint64, f func(*Record) e
 		case partEnd <= at:
 			return at, err
 		case partEnd >= end:
-			lost := &RecordsError{First: at, Last: end - 1, Object: object, Err: ReasonError(serve.Lost)}
+			lost := &RecordsError{First: at, Last: end - 1, Object: object, Err: records.ReasonError(serve.Lost)}
 			return at, fmt.Errorf("no store has an intact copy: %w", lost)
 		}
 		next, end = at, partEnd // The failure may have been of later records.
@@ -33,12 +34,12 @@ func (p *Past) Read(ctx context.Context, id, next, end uint64, f func(*Record) e
 }
 
 func isUnreadable(err error) bool {
-	return Reason(err) == serve.Missing || Reason(err) == serve.Damaged
+	return records.Reason(err) == serve.Missing || records.Reason(err) == serve.Damaged
 }
 
 // partAt returns the object of a record, and where its chunk ends. Without an intact footer that is the object's end.
 func (p *Past) partAt(ctx context.Context, id, record uint64) (object string, end uint64, _ error) {
-	page, err := p.cluster.placesAt(ctx, p.cluster.Stores, id, record, 1)
+	page, err := placesAt(ctx, p.cluster.Metadata, p.cluster.Stores, id, record, 1)
 	if err != nil || len(page.places) == 0 {
 		return "", 0, err
 	}

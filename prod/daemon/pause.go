@@ -11,6 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/meta"
+	"nova/prod/star/records"
 )
 
 // Pause is one queue that auditors leave alone for a while.
@@ -28,33 +29,33 @@ const MostPause = 7 * 24 * time.Hour
 // PauseDuties keeps all auditors from new work on some queues for a time. What they have begun
 // they finish. etcd ends the pause, whatever the clocks say. Where etcd elects another leader
 // meanwhile, the time begins anew.
-func (c *Metadata) PauseDuties(ctx context.Context, lasts time.Duration, reason string, queues ...keys.Queue) (until core.Ms, err error) {
+func PauseDuties(ctx context.Context, c *Metadata, lasts time.Duration, reason string, queues ...keys.Queue) (until core.Ms, err error) {
 	now := WallClock()
 	p := format.Pause{Since: now, Until: now + core.Ms(lasts.Milliseconds()), Reason: reason, By: operator()}
-	return p.Until, c.putPause(ctx, p.Until-now, admin.Pause(p, queues...))
+	return p.Until, putPause(ctx, c, p.Until-now, admin.Pause(p, queues...))
 }
 
-func (c *Metadata) putPause(ctx context.Context, lasts core.Ms, txn []core.Write) error {
-	s, err := c.meta.Session(lasts, slog.New(slog.DiscardHandler))
+func putPause(ctx context.Context, c *Metadata, lasts core.Ms, txn []core.Write) error {
+	s, err := c.Meta.Session(lasts, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return fmt.Errorf("pause: %w", err)
 	}
 	defer meta.Abandon(s) // The lease is to run out by itself.
-	return c.write(ctx, "pause", s.Txn, txn)
+	return writePause(ctx, c, "pause", s.Txn, txn)
 }
 
 // ResumeDuties ends the pauses of some queues.
-func (c *Metadata) ResumeDuties(ctx context.Context, queues ...keys.Queue) error {
+func ResumeDuties(ctx context.Context, c *Metadata, queues ...keys.Queue) error {
 	s, err := c.metastore()
 	if err != nil {
 		return fmt.Errorf("resume: %w", err)
 	}
 	defer func() { _ = s.Close(ctx) }()
-	return c.write(ctx, "resume", s.Txn, admin.Resume(queues...))
+	return writePause(ctx, c, "resume", s.Txn, admin.Resume(queues...))
 }
 
-// write sends a transaction that may be sent again, until its answer is definite.
-func (c *Metadata) write(ctx context.Context, what string, send func(context.Context, []core.Write) (core.Reply, error), ws []core.Write) error {
+// writePause sends a transaction that may be sent again, until its answer is definite.
+func writePause(ctx context.Context, c *Metadata, what string, send func(context.Context, []core.Write) (core.Reply, error), ws []core.Write) error {
 	for range meta.ScanTries {
 		within, cancel := context.WithTimeout(ctx, meta.ScanTimeout)
 		r, err := send(within, ws)
@@ -70,11 +71,11 @@ func (c *Metadata) write(ctx context.Context, what string, send func(context.Con
 			return fmt.Errorf("%s: %s: %w", what, r.Outcome, err)
 		}
 	}
-	return fmt.Errorf("%s: %w: %w", what, ErrUndecided, meta.ErrScanTimeout)
+	return fmt.Errorf("%s: %w: %w", what, records.ErrUndecided, meta.ErrScanTimeout)
 }
 
 // Pauses lists the queues that are paused.
-func (c *Metadata) Pauses(ctx context.Context) (all []Pause, err error) {
+func Pauses(ctx context.Context, c *Metadata) (all []Pause, err error) {
 	all = []Pause{}
 	from, end := keys.PausesRange()
 	_, err = c.Rows(ctx, 0, from, end, func(r core.Row) error {

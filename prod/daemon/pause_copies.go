@@ -80,7 +80,7 @@ func (p *pauseCopies) keep(ctx context.Context, c *Cluster, log *slog.Logger) {
 		p.mu.Lock()
 		seen, stale := p.seen, p.isStale()
 		p.mu.Unlock()
-		if stale && c.copyPauses(ctx, h.driver, seen) {
+		if stale && copyPauses(ctx, c.Buckets, h.driver, seen) {
 			p.mu.Lock()
 			p.copied = seen
 			p.mu.Unlock()
@@ -89,13 +89,13 @@ func (p *pauseCopies) keep(ctx context.Context, c *Cluster, log *slog.Logger) {
 }
 
 // CopyPauses brings the copies of the pauses up to date, which auditors do only at their next scan.
-// It is the one write that a cluster with Config.Looks allows, since it needs no term.
-func (c *Cluster) CopyPauses(ctx context.Context) error {
+// It is the one write that a cluster with Config.ReadOnly allows, since it needs no term.
+func CopyPauses(ctx context.Context, c *Cluster) error {
 	if err := c.CheckHome(); err != nil {
 		return err
 	}
 	from, end := keys.PausesRange()
-	page, err := c.meta.Rows(ctx, 0, from, end, mostPauseCopies)
+	page, err := c.Meta.Rows(ctx, 0, from, end, mostPauseCopies)
 	if err != nil {
 		return err
 	}
@@ -104,8 +104,8 @@ func (c *Cluster) CopyPauses(ctx context.Context) error {
 		return err
 	}
 	defer h.endAsCrash() // It holds no lease.
-	if !c.copyPauses(ctx, h.driver, copiesOfPauses(page.Rows)) {
-		return h.driver.Explain(fmt.Errorf("%s takes no writes", c.named(c.identity.Home())))
+	if !copyPauses(ctx, c.Buckets, h.driver, copiesOfPauses(page.Rows)) {
+		return h.driver.Explain(fmt.Errorf("%s takes no writes", c.named(c.Identity().Home())))
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (c *Cluster) CopyPauses(ctx context.Context) error {
 const mostPauseCopies = 1000
 
 // copyPauses reports whether the bucket now has these copies, and no others.
-func (c *Buckets) copyPauses(ctx context.Context, d *driver.Driver, wanted map[string]string) bool {
+func copyPauses(ctx context.Context, c *Buckets, d *driver.Driver, wanted map[string]string) bool {
 	home := c.Stores.Home(core.Standard)
 	for key, val := range wanted {
 		create := core.Create(core.Obj{Store: home, Key: key}, core.LiteralBody(format.Seal(key, val)), c.Dials.NotAfter(c.Now()))
@@ -133,7 +133,7 @@ func (c *Buckets) copyPauses(ctx context.Context, d *driver.Driver, wanted map[s
 
 // restorePauses puts back the pauses that have a copy and are not over. Each write compares the restore's claim,
 // because a late one would undo what the operator has paused or resumed since.
-func (c *Cluster) restorePauses(ctx context.Context, d *driver.Driver, claim []core.Write) error {
+func restorePauses(ctx context.Context, c *Cluster, d *driver.Driver, claim []core.Write) error {
 	home := c.Stores.Home(core.Standard)
 	page := d.Do(ctx, core.List(home, keys.PausesPrefix, "", mostPauseCopies))
 	if page.Outcome != core.OK {
@@ -145,7 +145,7 @@ func (c *Cluster) restorePauses(ctx context.Context, d *driver.Driver, claim []c
 			val, _ := format.Unseal(item.Key, d.Do(ctx, core.ReadTail(core.Obj{Store: home, Key: item.Key}, format.MaxSealed)).Val)
 			pause, _ := format.DecodePause(val) // The key alone counts: without the rest, the pause lacks its reason.
 			pause.Until = until
-			if err := c.putPause(ctx, min(left, core.Ms(MostPause.Milliseconds())), slices.Concat(claim, admin.Pause(pause, q))); err != nil {
+			if err := putPause(ctx, c.Metadata, min(left, core.Ms(MostPause.Milliseconds())), slices.Concat(claim, admin.Pause(pause, q))); err != nil {
 				return err
 			}
 		}

@@ -28,7 +28,7 @@ func planChunks() uint64 { return sizes.Limit[uint64](4096, 12) }
 // It ends with what is absorbed: records that were acknowledged a moment ago may
 // not be among them. A record's data is shared with other readers: it does not change after the
 // call, and f must not change it.
-func (s *Session) Read(ctx context.Context, id, from, limit uint64, f func(*Record) error) (next uint64, err error) {
+func (s *Session) Read(ctx context.Context, id, from, limit uint64, f func(*records.Record) error) (next uint64, err error) {
 	return s.ReadPage(ctx, id, from, limit, Page{}, f)
 }
 
@@ -41,9 +41,9 @@ func (p Page) bytes() uint64   { return cmp.Or(p.Bytes, math.MaxUint64) }
 
 // ReadPage is Read for a reader who stops after a page, by an error of f. Little more than the page
 // is fetched, unless pages follow each other: then the next ones are read ahead.
-func (s *Session) ReadPage(ctx context.Context, id, from, limit uint64, page Page, f func(*Record) error) (next uint64, err error) {
+func (s *Session) ReadPage(ctx context.Context, id, from, limit uint64, page Page, f func(*records.Record) error) (next uint64, err error) {
 	var stopped error
-	next, err = s.readPlanned(ctx, id, from, limit, page, func(r *Record) error {
+	next, err = s.readPlanned(ctx, id, from, limit, page, func(r *records.Record) error {
 		stopped = f(r)
 		return stopped
 	})
@@ -55,7 +55,7 @@ func (s *Session) ReadPage(ctx context.Context, id, from, limit uint64, page Pag
 }
 
 // readPlanned reads plan after plan.
-func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page Page, f func(*Record) error) (next uint64, err error) {
+func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page Page, f func(*records.Record) error) (next uint64, err error) {
 	end := from + cmp.Or(limit, 1<<62)
 	planned := planChunks() // records: each may be a chunk of its own
 	plan := func(planning context.Context, next uint64) (readahead.Part, error) {
@@ -89,7 +89,7 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 			tries = 0
 		}
 		next = at
-		switch r := Reason(err); {
+		switch r := records.Reason(err); {
 		case err == nil || r == serve.Expired: // a new plan
 		case r == serve.Undecided && tries < meta.ScanTries:
 			s.Pause(ctx)
@@ -108,7 +108,7 @@ func (s *Session) Seek(ctx context.Context, id, timestamp uint64) (uint64, error
 		m = serve.Seek{}
 		return func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, id, timestamp) }
 	})
-	return m.SeqNum, cmp.Or(err, ReasonError(m.Reason))
+	return m.SeqNum, cmp.Or(err, records.ReasonError(m.Reason))
 }
 
 // Trimmed is the error of a read that begins below the first record, or meets expired ones.
@@ -117,12 +117,12 @@ type Trimmed struct{ First uint64 }
 func (t *Trimmed) Error() string { return fmt.Sprintf("the stream begins at %d", t.First) }
 
 // Unwrap is the machine's reason.
-func (t *Trimmed) Unwrap() error { return ReasonError(serve.Trimmed) }
+func (t *Trimmed) Unwrap() error { return records.ReasonError(serve.Trimmed) }
 
 // FirstInMemory is the record of a stream from which on ReadRecent needs no store; 0 if there is none.
 func (s *Star) FirstInMemory(id uint64) uint64 { return s.recent.FirstInMemory(id) }
 
-func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64, f func(*Record) error) (next uint64, err error) {
+func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64, f func(*records.Record) error) (next uint64, err error) {
 	for next = from; next < end; {
 		chunks := u.Star.recent.Find(u.Stream, next)
 		if len(chunks) == 0 {
@@ -149,7 +149,7 @@ func (s *Session) readRecent(ctx context.Context, u Unabsorbed, from, end uint64
 
 // readKept reads chunks that the star has in memory. The star may drop them meanwhile, so the reader
 // must not keep them while its client is slow.
-func readKept(ctx context.Context, chunks []ingest.RecentChunk, next *uint64, end uint64, f func(*Record) error) error {
+func readKept(ctx context.Context, chunks []ingest.RecentChunk, next *uint64, end uint64, f func(*records.Record) error) error {
 	defer budget.Unreserved(ctx)()
 	for i := range chunks {
 		if err := records.ReadChunk(&chunks[i].Extent, chunks[i].Bytes, next, end, f); err != nil {
@@ -161,12 +161,12 @@ func readKept(ctx context.Context, chunks []ingest.RecentChunk, next *uint64, en
 
 // readEvicted reads recent chunks from their slots. It returns only errors of f and of waits: a slot
 // may be gone, and then the refs know better.
-func (s *Session) readEvicted(ctx context.Context, extents []serve.Extent, from, end uint64, page Page, f func(*Record) error) (next uint64, stopped error) {
+func (s *Session) readEvicted(ctx context.Context, extents []serve.Extent, from, end uint64, page Page, f func(*records.Record) error) (next uint64, stopped error) {
 	n := 1
 	for n < len(extents) && extents[n].First-from < page.records() {
 		n++
 	}
-	next, err := s.reader.Follow(ctx, serve.ReadPlan{Extents: extents[:n], Until: s.c.Now() + s.c.Dials.PlanTTL}, from, end, page.bytes(), func(r *Record) error {
+	next, err := s.reader.Follow(ctx, serve.ReadPlan{Extents: extents[:n], Until: s.Cluster.Now() + s.Cluster.Dials.PlanTTL}, from, end, page.bytes(), func(r *records.Record) error {
 		stopped = f(r)
 		return stopped
 	})
@@ -178,7 +178,7 @@ func (s *Session) readEvicted(ctx context.Context, extents []serve.Extent, from,
 
 // Pause is the pause before something that was not answered is tried again.
 func (s *Session) Pause(ctx context.Context) {
-	_ = retry.Sleep(ctx, time.Duration(s.c.Dials.BackoffFirst)*time.Millisecond) // The next try notices the end of ctx.
+	_ = retry.Sleep(ctx, time.Duration(s.Cluster.Dials.BackoffFirst)*time.Millisecond) // The next try notices the end of ctx.
 }
 
 // planRead plans a read.
@@ -201,7 +201,7 @@ func (s *Session) planRead(ctx context.Context, id, from, limit uint64) (serve.R
 	case m.Reason == serve.Trimmed:
 		return m, fmt.Errorf("%s: %w", doing, &Trimmed{First: m.Watermark})
 	case m.Reason != serve.None:
-		return m, fmt.Errorf("%s: %w", doing, ReasonError(m.Reason))
+		return m, fmt.Errorf("%s: %w", doing, records.ReasonError(m.Reason))
 	}
 	return m, nil
 }

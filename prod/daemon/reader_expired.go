@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/prod/driver"
+	"nova/prod/star/records"
 )
 
 // Unabsorbed is where those records of a stream may be that no ref names yet.
@@ -19,7 +20,7 @@ type Unabsorbed struct {
 }
 
 // ReadUnabsorbed is ReadRecent, or else ReadExtents. Like Read, it ends with Trimmed at expired records.
-func (s *Session) ReadUnabsorbed(ctx context.Context, u Unabsorbed, from, end uint64, f func(*Record) error) (next uint64, err error) {
+func (s *Session) ReadUnabsorbed(ctx context.Context, u Unabsorbed, from, end uint64, f func(*records.Record) error) (next uint64, err error) {
 	if next, err = s.readRecent(ctx, u, from, end, f); err != nil || next > from {
 		return next, err
 	}
@@ -32,12 +33,12 @@ const longestDelivery core.Ms = 6 * 3_600_000
 // unlessExpired wraps f, which takes the records of some extents in order. A slow client may reach
 // a record only after it has expired. The policy may have changed by then, so maxAge only says when
 // to read the descriptor again.
-func (s *Session) unlessExpired(ctx context.Context, id uint64, maxAge core.Ms, extents []serve.Extent, f func(*Record) error) func(*Record) error {
+func (s *Session) unlessExpired(ctx context.Context, id uint64, maxAge core.Ms, extents []serve.Extent, f func(*records.Record) error) func(*records.Record) error {
 	if maxAge == 0 || len(extents) == 0 || extents[0].Newest+maxAge > s.now()+longestDelivery {
 		return f
 	}
 	var lead core.Ms
-	return func(r *Record) error {
+	return func(r *records.Record) error {
 		for extents[0].End() <= r.SeqNum {
 			extents = extents[1:]
 		}
@@ -69,9 +70,9 @@ func (s *Session) unlessExpired(ctx context.Context, id uint64, maxAge core.Ms, 
 func (s *Session) clockLead(ctx context.Context, maxAge core.Ms) (core.Ms, error) {
 	lead, err := s.clock.Lead(ctx)
 	if err != nil {
-		return 0, fmt.Errorf("records look expired, but %w: %w", err, ErrUndecided)
+		return 0, fmt.Errorf("records look expired, but %w: %w", err, records.ErrUndecided)
 	}
-	return lead + s.c.s3.Disk().Unproven.Within(s.now(), maxAge), nil
+	return lead + s.Cluster.s3.Disk().Unproven.Within(s.now(), maxAge), nil
 }
 
 // confirmExpired makes a plan that has met expired records again, if the store's clock is behind.
@@ -94,7 +95,7 @@ func (s *Session) confirmExpired(ctx context.Context, m *serve.ReadPlan, id, fro
 		return verdict != core.Working
 	}))
 	if err == nil && verdict != core.Done {
-		return ErrUndecided
+		return records.ErrUndecided
 	}
 	m.Until += lead
 	return err

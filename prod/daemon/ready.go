@@ -33,33 +33,33 @@ func (s *Shutdown) Ready(ctx context.Context, c *Cluster) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("the metastore has not answered for %v", readyWithin))
 	defer cancel()
 	for _, star := range s.Stars {
-		if err := c.registered(ctx, "star "+star.id, star.Done(), keys.Star(star.id), star.Process()); err != nil {
+		if err := checkRegistered(ctx, c, "star "+star.Name(), star.Done(), keys.Star(star.Name()), star.Process()); err != nil {
 			return err
 		}
 	}
 	if len(s.Stars) > 0 && c.pressure.Full() { // Nor can its auditor register.
 		return nil
 	}
-	if len(s.Stars) > 0 && c.s3.Backend() != nil && newClockGuard(c.Buckets).checkClock(ctx, "transactions", 1) != nil { // A directory has no other server.
+	if len(s.Stars) > 0 && c.s3.Backend() != nil && NewClockCheck(c.Buckets).checkClock(ctx, "transactions", 1) != nil { // A directory has no other server.
 		return nil
 	}
 	for _, a := range s.Auditors {
-		if err := c.registered(ctx, "auditor "+a.id, a.Done(), keys.Auditor(a.host.env.Process), ""); err != nil {
+		if err := checkRegistered(ctx, c, "auditor "+a.Name(), a.Done(), keys.Auditor(a.Process()), ""); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// registered says why a part of the process is not at work. process is whose the registration of a
+// checkRegistered says why a part of the process is not at work. process is whose the registration of a
 // star must be; "": it is an auditor's.
-func (c *Cluster) registered(ctx context.Context, what string, done <-chan struct{}, key, process string) error {
+func checkRegistered(ctx context.Context, c *Cluster, what string, done <-chan struct{}, key, process string) error {
 	select {
 	case <-done:
 		return fmt.Errorf("%s has ended", what)
 	default:
 	}
-	r, err := c.meta.Rows(ctx, 0, key, key+"\x00", 1)
+	r, err := c.Meta.Rows(ctx, 0, key, key+"\x00", 1)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", what, context.Cause(ctx))

@@ -46,7 +46,7 @@ var errEnoughReclaimed = errors.New("enough was taken")
 
 // Reclaim finds the settled objects and uploads that nothing watches, and hands those that are
 // garbage to the orphan duty. It may run beside stars and auditors, and be run again.
-func (c *Cluster) Reclaim(ctx context.Context, o ReclaimOptions) (Reclaimed, error) {
+func Reclaim(ctx context.Context, c *Cluster, o ReclaimOptions) (Reclaimed, error) {
 	r := Reclaimed{Taken: []string{}, Kept: []KeptObject{}}
 	if err := errors.Join(c.CheckHome(), c.awaitFirstCheck(ctx)); err != nil {
 		return r, err
@@ -57,13 +57,13 @@ func (c *Cluster) Reclaim(ctx context.Context, o ReclaimOptions) (Reclaimed, err
 		return r, err
 	}
 	defer h.endAsCrash() // It holds no lease.
-	search, check := c.verifier(), VerifyOptions{Quick: true, BytesPerSecond: o.BytesPerSecond}
+	search, check := verifier(c), verify.Options{Quick: true, BytesPerSecond: o.BytesPerSecond}
 	search.Unwatched = func(objects []core.Obj) error {
 		for _, object := range objects {
 			if r.More = len(r.Taken) == mostReclaimed; r.More {
 				return errEnoughReclaimed
 			}
-			if err := c.reclaimObject(ctx, h, object, o.DryRun, &r); err != nil {
+			if err := reclaimObject(ctx, c, h, object, o.DryRun, &r); err != nil {
 				return err
 			}
 		}
@@ -78,16 +78,16 @@ func (c *Cluster) Reclaim(ctx context.Context, o ReclaimOptions) (Reclaimed, err
 			r.keep(KeptObject{Store: core.Store(store), Key: key, Why: b.What})
 		}
 	}
-	if recorded, err := c.Violations(ctx); err != nil || o.DryRun || recorded.Count == 0 {
+	if recorded, err := RecordedViolations(ctx, c.Metadata); err != nil || o.DryRun || recorded.Count == 0 {
 		return r, err
 	}
 	check.Report = true
-	_, err = c.Verify(ctx, check)
+	_, err = Verify(ctx, c, check)
 	return r, err
 }
 
 // reclaimObject judges one key, and enters it in r.
-func (c *Cluster) reclaimObject(ctx context.Context, h *host, object core.Obj, dryRun bool, r *Reclaimed) error {
+func reclaimObject(ctx context.Context, c *Cluster, h *Host, object core.Obj, dryRun bool, r *Reclaimed) error {
 	var m reclaim.Object
 	v := core.Again
 	for try := 0; try < reclaimTries && v != core.Done; try++ {
@@ -101,7 +101,7 @@ func (c *Cluster) reclaimObject(ctx context.Context, h *host, object core.Obj, d
 		r.Taken = append(r.Taken, object.Key)
 	case v == core.Done: // It has gone, or has a watcher by now.
 	default:
-		r.keep(KeptObject{Store: object.Store, Key: object.Key, Why: m.Why, Stream: c.StreamIn(ctx, object.Key)})
+		r.keep(KeptObject{Store: object.Store, Key: object.Key, Why: m.Why, Stream: StreamIn(ctx, c.Metadata, object.Key)})
 	}
 	return nil
 }

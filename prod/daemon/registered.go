@@ -46,7 +46,7 @@ func registered(ctx context.Context, meta meta.Database) (found []string, _ erro
 		from, end := rows()
 		page, err := meta.Rows(ctx, 0, from, end, maxProcesses)
 		if err != nil {
-			return nil, fmt.Errorf("ask the metastore whether a star or an auditor runs: %w", failedRead{err})
+			return nil, fmt.Errorf("ask the metastore whether a star or an auditor runs: %w", failedRead{Err: err})
 		}
 		for _, row := range page.Rows { // Some are pauses.
 			if process, err := keys.ParseAuditor(row.Key); err == nil {

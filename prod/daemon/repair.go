@@ -17,27 +17,20 @@ import (
 	"nova/prod/store"
 )
 
-type (
-	// BucketLoss is what a cluster loses with a bucket.
-	BucketLoss = salvage.Loss
-	// LostRange is consecutive records of a BucketLoss.
-	LostRange = salvage.Range
-)
-
 // allBuckets is a host over every bucket of the cluster that answers, whether its flags name it or not.
 type allBuckets struct {
-	*host
+	*Host
 	c         *Cluster
 	answering []core.Store
 	silent    []core.Store // in use, and not answering
 }
 
-func (c *Cluster) openAllBuckets(ctx context.Context) (*allBuckets, error) {
+func openAllBuckets(ctx context.Context, c *Cluster) (*allBuckets, error) {
 	if err := c.awaitFirstCheck(ctx); err != nil {
 		return nil, err
 	}
 	b, stores := &allBuckets{c: c}, maps.Clone(c.objects)
-	for _, name := range c.inUse(c.identity.Stores) {
+	for _, name := range c.inUse(c.Identity().Stores) {
 		s := c.Bucket(name).Store
 		if s == nil {
 			var err error
@@ -54,7 +47,7 @@ func (c *Cluster) openAllBuckets(ctx context.Context) (*allBuckets, error) {
 		}
 	}
 	var err error
-	b.host, err = c.HelperHost("bucket", c.Log, stores)
+	b.Host, err = c.HelperHost("bucket", c.Log, stores)
 	return b, errors.Join(err, ctx.Err())
 }
 
@@ -98,7 +91,7 @@ func without(stores []core.Store, s core.Store) []core.Store {
 
 func (b *allBuckets) moveHome(ctx context.Context, o admin.RepairOrder) (admin.RepairReport, error) {
 	var m admin.Repair
-	err := b.host.Run(ctx, func(t core.Turn) bool { return m.Step(t, &b.env, &o) })
+	err := b.Host.Run(ctx, func(t core.Turn) bool { return m.Step(t, &b.env, &o) })
 	return m.Report, err
 }
 
@@ -107,12 +100,12 @@ func (b *allBuckets) salvage(stores []core.Store) *salvage.Cluster {
 }
 
 // checkPaused refuses while auditors are at work. A rebuild is safe beside them, but they delete its sources.
-func (c *Metadata) checkPaused(ctx context.Context) error {
-	pauses, err := c.Pauses(ctx)
+func checkPaused(ctx context.Context, c *Metadata) error {
+	pauses, err := Pauses(ctx, c)
 	if err != nil || slices.ContainsFunc(pauses, func(p Pause) bool { return p.Duty == keys.Orphan.String() }) {
 		return err
 	}
-	nodes, err := c.Nodes(ctx)
+	nodes, err := Nodes(ctx, c)
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive && n.Kind == "auditor" }); i >= 0 {
 		return fmt.Errorf("auditor %s deletes the copies that a rebuild needs: run %s --for 1h --reason rebuild first",
 			nodes[i].Name, c.Spell.Command("nova pause all"))
@@ -121,8 +114,8 @@ func (c *Metadata) checkPaused(ctx context.Context) error {
 }
 
 // checkStopped refuses while a star or an auditor is registered.
-func (c *Metadata) checkStopped(ctx context.Context) error {
-	nodes, err := c.Nodes(ctx)
+func checkStopped(ctx context.Context, c *Metadata) error {
+	nodes, err := Nodes(ctx, c)
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive }); i >= 0 {
 		return fmt.Errorf("%s %s is running: stop every star and auditor first", nodes[i].Kind, nodes[i].Name)
 	}
@@ -135,7 +128,7 @@ func (b *allBuckets) checkCanRebuild(ctx context.Context, gone core.Store) error
 	if silent := without(b.silent, gone); len(silent) > 0 {
 		return fmt.Errorf("bucket %s does not answer, and may have records that would be given up: bring it back, or retire it first", silent[0])
 	}
-	return b.c.checkStopped(ctx)
+	return checkStopped(ctx, b.c.Metadata)
 }
 
 // RepairOptions say how far a repair goes.
@@ -155,7 +148,7 @@ type RepairOptions struct {
 // Repaired is what a repair has found and done.
 type Repaired struct {
 	admin.RepairReport
-	Loss BucketLoss `json:"loss"` // with AcceptLoss or Rebuild
+	Loss salvage.Loss `json:"loss"` // with AcceptLoss or Rebuild
 	// Generations are the buckets that lacked the object by which the last restore keeps the older etcd out.
 	Generations []core.Store `json:"generations,omitempty"`
 	// Refusal, after a dry run, is why the repair itself would be refused.
@@ -164,7 +157,7 @@ type Repaired struct {
 
 // RepairBuckets moves the settled objects that stand outside the home into it. It may run beside
 // stars and auditors, and be run again.
-func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaired, err error) {
+func RepairBuckets(ctx context.Context, c *Cluster, o RepairOptions) (r Repaired, err error) {
 	if err := c.CheckHome(); err != nil {
 		return r, err
 	}
@@ -175,7 +168,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	case o.DropDamaged && !o.Rebuild:
 		return r, errors.New("--drop-damaged needs --rebuild")
 	}
-	b, err := c.openAllBuckets(ctx)
+	b, err := openAllBuckets(ctx, c)
 	if err != nil {
 		return r, err
 	}
@@ -184,18 +177,18 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	if refused != nil && !o.DryRun {
 		return r, refused
 	}
-	r.Generations = lackingGeneration(ctx, b.host, b.answering)
+	r.Generations = lackingGeneration(ctx, b.Host, b.answering)
 	if !o.DryRun {
-		if err := writeGeneration(ctx, b.host, b.c.Now(), r.Generations); err != nil {
+		if err := writeGeneration(ctx, b.Host, b.c.Now(), r.Generations); err != nil {
 			return r, err
 		}
 	}
-	r.RepairReport, err = b.moveHome(ctx, admin.RepairOrder{Stores: c.inUse(c.identity.Stores), DryRun: o.DryRun, Check: true})
+	r.RepairReport, err = b.moveHome(ctx, admin.RepairOrder{Stores: c.inUse(c.Identity().Stores), DryRun: o.DryRun, Check: true})
 	if err != nil {
 		return r, err
 	}
 	if o.AcceptLoss && refused == nil {
-		refused = errors.Join(b.checkMoved(&r.RepairReport), c.checkStopped(ctx))
+		refused = errors.Join(b.checkMoved(&r.RepairReport), checkStopped(ctx, c.Metadata))
 	}
 	if refused != nil && !o.DryRun {
 		return r, refused
@@ -216,7 +209,7 @@ func (c *Cluster) RepairBuckets(ctx context.Context, o RepairOptions) (r Repaire
 	return r, err
 }
 
-func writeGeneration(ctx context.Context, h *host, now core.Ms, stores []core.Store) error {
+func writeGeneration(ctx context.Context, h *Host, now core.Ms, stores []core.Store) error {
 	for _, store := range stores {
 		object := core.Obj{Store: store, Key: keys.GenerationObject(h.env.Generation)}
 		r := h.driver.Ensure(ctx, core.Create(object, core.LiteralBody(h.env.Process), h.env.Dials.NotAfter(now)))
@@ -239,7 +232,7 @@ func (b *allBuckets) checkRepair(ctx context.Context, o *RepairOptions) error {
 	case len(b.silent) > 0:
 		return fmt.Errorf("bucket %s does not answer, and may have copies: bring it back, or retire it first", b.silent[0])
 	}
-	return b.c.checkPaused(ctx)
+	return checkPaused(ctx, b.c.Metadata)
 }
 
 func refusalText(refused error) string {
@@ -261,8 +254,11 @@ func (b *allBuckets) checkMoved(r *admin.RepairReport) error {
 
 // backUpOrder keeps a restore from undoing an operator's order, which the change log lacks. The order
 // holds even if this fails.
-func (c *Cluster) backUpOrder(ctx context.Context) {
+func backUpOrder(ctx context.Context, c *Cluster) {
 	if _, err := c.takeBackup(ctx); err != nil {
 		c.Log.Warn("a restore would undo this command until the next backup: run "+c.Spell.Command("nova backup now"), "err", err)
 	}
 }
+
+// commandTries is how often a command repeats a step that has ended with nothing definite.
+const commandTries = 5

@@ -27,7 +27,7 @@ func (c *Metadata) firstAwaiting(star string, epoch uint64) uint64 {
 	ctx, cancel := context.WithTimeout(c.life, time.Minute)
 	defer cancel()
 	key := keys.ChainHead(star, epoch)
-	heads, err := c.meta.Rows(ctx, 0, key, key+"\x00", 1)
+	heads, err := c.Meta.Rows(ctx, 0, key, key+"\x00", 1)
 	if err != nil || len(heads.Rows) == 0 {
 		return 0
 	}
@@ -36,7 +36,7 @@ func (c *Metadata) firstAwaiting(star string, epoch uint64) uint64 {
 		return 0
 	}
 	from, end := keys.ChainBatchesRange(keys.ShardOfChain(star, epoch, c.Dials.Shards), star, epoch)
-	batches, err := c.meta.Rows(ctx, 0, from, end, 1)
+	batches, err := c.Meta.Rows(ctx, 0, from, end, 1)
 	if err != nil {
 		return 0
 	}

@@ -15,6 +15,7 @@ import (
 	copies "nova/core/mirror"
 	"nova/core/restore"
 	"nova/internal/remedy"
+	"nova/internal/shipped"
 	"nova/prod/store"
 )
 
@@ -103,7 +104,7 @@ func Restore(ctx context.Context, c Config, o RestoreOptions) (r Restored, err e
 		defer contendForOperator(given, o).Close()
 	}
 	m := restore.Restore{Report: restore.Report{Losses: losses}}
-	v, err := cl.runRestore(ctx, func(t core.Turn, e *core.Env) core.Verdict {
+	v, err := runRestore(ctx, cl, func(t core.Turn, e *core.Env) core.Verdict {
 		v := m.Step(t, e, &o.Order)
 		if o.Progress != nil {
 			o.Progress(m.Report)
@@ -146,7 +147,7 @@ func (r *Restored) open(ctx context.Context, c Config, o *RestoreOptions) (cl *C
 		return nil, nil, err
 	}
 	cl = b.WithRows(c.Meta)
-	if err = cl.checkAllAnswer(); err != nil {
+	if err = checkAllAnswer(cl.Buckets); err != nil {
 		cl.Close()
 		return nil, nil, err
 	}
@@ -157,11 +158,11 @@ func (r *Restored) open(ctx context.Context, c Config, o *RestoreOptions) (cl *C
 func (r *Restored) lookFirst(ctx context.Context, cl *Cluster, o *RestoreOptions) error {
 	within, cancel := context.WithTimeout(ctx, admitWithin)
 	defer cancel()
-	first, err := cl.meta.Rows(within, 0, backup.FirstKey, backup.EndKey, 1)
+	first, err := cl.Meta.Rows(within, 0, backup.FirstKey, backup.EndKey, 1)
 	if err != nil {
 		return err
 	}
-	unfinished, err := cl.meta.Count(within, keys.RestoringKey, keys.RestoringKey+"\x00")
+	unfinished, err := cl.Meta.Count(within, keys.RestoringKey, keys.RestoringKey+"\x00")
 	if err != nil {
 		return err
 	} else if len(first.Rows) > 0 && unfinished == 0 {
@@ -174,7 +175,7 @@ func (r *Restored) askWhoRuns(ctx context.Context, cl *Buckets, o *RestoreOption
 	if o.Progress != nil {
 		o.Progress(restore.Report{Phase: restore.Asking})
 	}
-	if r.Alive, err = cl.findAlive(ctx, !o.RefuseAlive); err != nil {
+	if r.Alive, err = findAlive(ctx, cl, !o.RefuseAlive); err != nil {
 		return fmt.Errorf("ask whether stars or auditors still run: %w", err)
 	}
 	if len(r.Alive) > 0 && o.RefuseAlive {
@@ -187,7 +188,7 @@ func (r *Restored) askWhoRuns(ctx context.Context, cl *Buckets, o *RestoreOption
 func (r *Restored) checkLog(ctx context.Context, cl *Buckets, o *RestoreOptions) error {
 	var v BackupVerdict
 	for _, store := range cl.Stores.ByClass[core.Standard] {
-		if err := cl.verifyLog(ctx, store, r.Backup, &v); err != nil { // That is no loss.
+		if err := verifyLog(ctx, cl, store, r.Backup, &v); err != nil { // That is no loss.
 			return fmt.Errorf("restore: nothing was changed, and the check is incomplete: %w", err)
 		}
 	}
@@ -209,7 +210,7 @@ func isGone(err error) bool {
 	return errors.As(err, &wrong) && !wrong.Denied
 }
 
-func (c *Buckets) checkAllAnswer() error {
+func checkAllAnswer(c *Buckets) error {
 	for _, name := range c.storeNames() {
 		if c.Bucket(name).IsLate {
 			return remedy.LostBucket.Errorf("%s does not answer: %w", c.named(name), errStoreUnavailable)
@@ -243,7 +244,7 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 			}
 		}
 		for _, named := range c.Buckets[class] { // It may have been added since, or be a default that nobody means.
-			if !slices.Contains(r.Buckets[class], named) && (core.Class(class) == core.Standard || cl.hasBucket(ctx, c.Bucket(core.Store(named)))) {
+			if !slices.Contains(r.Buckets[class], named) && (core.Class(class) == core.Standard || hasBucket(ctx, cl, c.Bucket(core.Store(named)))) {
 				r.Buckets[class] = append(r.Buckets[class], named)
 			}
 		}
@@ -265,7 +266,7 @@ func (r *Restored) configure(ctx context.Context, c *Config, o *RestoreOptions) 
 func (r *Restored) openNewest(ctx context.Context, c Config, o *RestoreOptions) (*Buckets, error) {
 	cl, err := OpenBackups(ctx, c, o.Cluster)
 	if err == nil {
-		r.Cluster = cl.identity.Cluster
+		r.Cluster = cl.Identity().Cluster
 		if r.manifest, err = cl.newestManifest(ctx); err == nil {
 			r.membership, err = format.DecodeMembership(r.manifest.Cluster)
 		}
@@ -306,7 +307,7 @@ func (r *Restored) checkMembership(m format.Membership, lost []core.Store) error
 
 // agreedDials returns dials that keep a cluster's agreement.
 func agreedDials(a format.Agreement, given core.Dials) core.Dials {
-	for _, d := range []core.Dials{given, DefaultDials(), Local(), Brisk()} {
+	for _, d := range []core.Dials{given, shipped.Dials(), Local(), Brisk()} {
 		if a.Adopt(&d); d.Check() == nil {
 			return d
 		}

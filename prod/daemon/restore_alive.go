@@ -14,6 +14,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/human"
 	"nova/internal/remedy"
+	"nova/internal/shipped"
 	"nova/prod/gate"
 )
 
@@ -66,13 +67,13 @@ func FindRunning(ctx context.Context, c Config, cluster format.Membership) ([]st
 		return nil, err
 	}
 	defer cl.Close()
-	return cl.findAlive(ctx, false)
+	return findAlive(ctx, cl, false)
 }
 
 // IsStopped reports whether it is sure that no process of a cluster with one store runs. It is FindRunning for
 // a caller that has nothing but that store: of c, it needs only S3.
 func IsStopped(ctx context.Context, c Config, store core.Store, cluster format.Membership) bool {
-	c = Config{S3: c.S3, Log: c.Log, Dials: agreedDials(cluster.Agreement, DefaultDials())}
+	c = Config{S3: c.S3, Log: c.Log, Dials: agreedDials(cluster.Agreement, shipped.Dials())}
 	c.Buckets[core.Standard] = []string{string(store)}
 	running, err := FindRunning(ctx, c, cluster)
 	if err != nil && ctx.Err() == nil { // One failed request must not keep the cluster from moving to the copy.
@@ -82,8 +83,8 @@ func IsStopped(ctx context.Context, c Config, store core.Store, cluster format.M
 }
 
 // findAlive names the processes that run: some or, after the whole wait, all.
-func (c *Buckets) findAlive(ctx context.Context, all bool) (alive []string, err error) {
-	heard, _, err := c.ask(ctx, func(answer) bool { return !all })
+func findAlive(ctx context.Context, c *Buckets, all bool) (alive []string, err error) {
+	heard, _, err := ask(ctx, c, func(answer) bool { return !all })
 	for _, a := range heard {
 		alive = append(alive, a.who)
 	}
@@ -103,8 +104,8 @@ const unanswered = "wrote"
 // ask asks in every standard store which processes run, and waits until each has had time to check the
 // stores, or until an answer suffices. Releases before format 3 do not answer, and show only by what
 // they write.
-func (c *Buckets) ask(ctx context.Context, suffices func(answer) bool) (heard []answer, before writes, err error) {
-	q, err := c.newQuestion()
+func ask(ctx context.Context, c *Buckets, suffices func(answer) bool) (heard []answer, before writes, err error) {
+	q, err := newQuestion(c)
 	if err != nil {
 		return nil, before, err
 	}
@@ -116,7 +117,7 @@ func (c *Buckets) ask(ctx context.Context, suffices func(answer) bool) (heard []
 			return nil, before, q.driver.Explain(fmt.Errorf("%s takes no writes (%s): %w", c.named(store), outcome, errStoreUnavailable))
 		}
 	}
-	before, err = c.lastWrites(ctx, q)
+	before, err = lastWrites(ctx, c, q)
 	period := gate.CheckEvery(&c.Dials)
 	end := time.Now().Add(period + max(period/4, leastToAnswer))
 	for last := false; err == nil && !last; {
@@ -133,7 +134,7 @@ func (c *Buckets) ask(ctx context.Context, suffices func(answer) bool) (heard []
 	if err != nil {
 		return nil, before, err
 	}
-	after, err := c.lastWrites(ctx, q)
+	after, err := lastWrites(ctx, c, q)
 	if err == nil && after != before {
 		heard = append(heard, answer{"a process that has just written a backup or the change log", unanswered})
 	}
@@ -146,7 +147,7 @@ type writes struct {
 	log, generation, term string
 }
 
-func (c *Buckets) lastWrites(ctx context.Context, q *question) (w writes, err error) {
+func lastWrites(ctx context.Context, c *Buckets, q *question) (w writes, err error) {
 	var list backup.List
 	if list, err = c.listBackups(ctx); err != nil || len(list.Backups) == 0 {
 		return w, err
@@ -181,14 +182,14 @@ func (c *Buckets) lastWrites(ctx context.Context, q *question) (w writes, err er
 // question is one run of ask. Processes answer only the newest question, so the answers to later ones
 // count too.
 type question struct {
-	*host
+	*Host
 	stores []core.Store
 	asked  core.Ms
 }
 
-func (c *Buckets) newQuestion() (*question, error) {
+func newQuestion(c *Buckets) (*question, error) {
 	h, err := c.BucketHost()
-	return &question{host: h, stores: c.Stores.ByClass[core.Standard], asked: c.Now()}, err
+	return &question{Host: h, stores: c.Stores.ByClass[core.Standard], asked: c.Now()}, err
 }
 
 func (q *question) list(ctx context.Context, store core.Store, prefix, after string, limit int) (core.Reply, error) {

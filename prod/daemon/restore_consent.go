@@ -60,7 +60,7 @@ const noteWithin = 30 * time.Second
 
 // NoteConsent records whether the server that is about to serve has --accept-loss without a generation among its
 // flags. A failure does not keep it from serving.
-func (c *Buckets) NoteConsent(ctx context.Context, isGiven bool) {
+func NoteConsent(ctx context.Context, c *Buckets, isGiven bool) {
 	ctx, cancel := context.WithTimeout(ctx, noteWithin)
 	defer cancel()
 	standard, err := c.standardStores()

@@ -28,7 +28,7 @@ const (
 	byOperator   = contending + "4-"
 )
 
-// Contender is a starting server that may take the cluster over, for package wiring. It has no gate, so it
+// Contender is a starting server that may take the cluster over. It has no gate, so it
 // answers the questions of servers on other metastores itself. Those on its own wait for their turn.
 type Contender struct {
 	config   Config
@@ -89,9 +89,6 @@ func (n *Contender) Silence() time.Duration {
 	return time.Since(time.Unix(0, n.reached.Load()))
 }
 
-// AnswerEvery is how often a running process looks for questions. A question takes a quarter longer.
-func AnswerEvery(d *core.Dials) time.Duration { return gate.CheckEvery(d) }
-
 func (n *Contender) keepAnswering(ctx context.Context) {
 	c, every := n.config.without(n.options.Lost), gate.CheckEvery(&n.config.Dials)/6
 	cl, err := OpenBackups(ctx, c, n.options.Cluster)
@@ -105,7 +102,7 @@ func (n *Contender) keepAnswering(ctx context.Context) {
 		}
 	}
 	defer cl.Close()
-	q, err := cl.newQuestion()
+	q, err := newQuestion(cl)
 	if err != nil {
 		return
 	}
@@ -153,7 +150,7 @@ func (n *Contender) Ask(ctx context.Context, current format.Membership, enough s
 	}
 	defer cl.Close()
 	var heard []answer
-	if heard, n.before, err = cl.ask(ctx, func(a answer) bool { return n.weigh(a) >= enough }); err != nil {
+	if heard, n.before, err = ask(ctx, cl, func(a answer) bool { return n.weigh(a) >= enough }); err != nil {
 		return start.NotAsked, "", fmt.Errorf("ask whether stars or auditors still run: %w", err)
 	}
 	strongest = start.Nobody
@@ -198,27 +195,29 @@ func (n *Contender) weigh(a answer) start.Others {
 var errOpposed = errors.New("restore: nothing was changed: another process has written to the buckets since the question who runs")
 
 // checkUnwritten spares a second question: a process that starts, or reaches its metastore again, takes a term.
-func (c *Buckets) checkUnwritten(ctx context.Context, before writes) error {
-	now, err := c.readLastWrites(ctx)
+func checkUnwritten(ctx context.Context, c *Buckets, before writes) error {
+	now, err := readLastWrites(ctx, c)
 	if err == nil && now != before {
 		return errOpposed
 	}
 	return err
 }
 
-func (c *Buckets) readLastWrites(ctx context.Context) (writes, error) {
-	q, err := c.newQuestion()
+func readLastWrites(ctx context.Context, c *Buckets) (writes, error) {
+	q, err := newQuestion(c)
 	if err != nil {
 		return writes{}, err
 	}
 	defer q.endAsCrash()
-	return c.lastWrites(ctx, q)
+	return lastWrites(ctx, c, q)
 }
 
 // failedRead is the error of a single read of the metastore.
-type failedRead struct{ error }
+type failedRead struct{ Err error }
 
-func (f failedRead) Unwrap() error { return f.error }
+func (f failedRead) Error() string { return f.Err.Error() }
+
+func (f failedRead) Unwrap() error { return f.Err }
 
 // IsTransient reports whether Init, Open, Restore or a Contender has failed for a cause that is known to pass.
 func IsTransient(err error) bool {

@@ -21,7 +21,7 @@ func (r *Restored) inMemory(ctx context.Context, cl *Buckets, o *RestoreOptions,
 		return err
 	}
 	defer h.endAsCrash() // It holds no lease.
-	before, err := cl.readLastWrites(ctx)
+	before, err := readLastWrites(ctx, cl)
 	if err != nil {
 		return fmt.Errorf("restore: nothing was changed: %w", err)
 	}
@@ -42,7 +42,7 @@ func (r *Restored) inMemory(ctx context.Context, cl *Buckets, o *RestoreOptions,
 	r.Report = m.Report
 	r.Generation = 0 // None has begun.
 	if len(r.Losses) > len(losses) {
-		if err := cl.checkUnwritten(ctx, before); err != nil {
+		if err := checkUnwritten(ctx, cl, before); err != nil {
 			r.Losses, r.MoreLosses = nil, 0
 			return err
 		}

@@ -19,7 +19,7 @@ var errRestoreReconnected = errors.New("the metastore was restarted, replaced or
 
 // runRestore runs the machine of a restore, until the metastore's connection number rises. No gate
 // can check unpublished rows, and an older copy that has the claim would accept the remaining ones.
-func (c *Cluster) runRestore(ctx context.Context, step func(core.Turn, *core.Env) core.Verdict) (v core.Verdict, err error) {
+func runRestore(ctx context.Context, c *Cluster, step func(core.Turn, *core.Env) core.Verdict) (v core.Verdict, err error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	session, err := c.metastore()
@@ -27,9 +27,9 @@ func (c *Cluster) runRestore(ctx context.Context, step func(core.Turn, *core.Env
 		return v, err
 	}
 	defer meta.Abandon(session) // It holds no lease.
-	var h *host
-	rows := &oneConnection{session: session, db: c.meta, stop: stop}
-	pauses := func(ctx context.Context, claim []core.Write) error { return c.restorePauses(ctx, h.driver, claim) }
+	var h *Host
+	rows := &oneConnection{session: session, db: c.Meta, stop: stop}
+	pauses := func(ctx context.Context, claim []core.Write) error { return restorePauses(ctx, c, h.driver, claim) }
 	h, err = c.RestoreHost(rows, beforePublishing{stepwiseDeletes{rows}, pauses, c.Log})
 	if err != nil {
 		return v, err

@@ -18,6 +18,9 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
+	"nova/prod/admin/verify"
+	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 	"nova/prod/store"
 )
 
@@ -97,7 +100,7 @@ func (s *restoreSeed) withCluster(do func(context.Context, *Cluster, *Session)) 
 	c, err := Open(ctx, s.config)
 	s.must(err)
 	defer c.Close()
-	session, err := c.NewSession(nil)
+	session, err := NewSession(c, nil)
 	s.must(err)
 	defer func() { _ = session.Close(ctx) }() // A table's lease cannot fail to close.
 	do(ctx, c, session)
@@ -105,9 +108,9 @@ func (s *restoreSeed) withCluster(do func(context.Context, *Cluster, *Session)) 
 
 // serve draws the life of the cluster, up to the crash.
 func (s *restoreSeed) serve(ctx context.Context, c *Cluster, session *Session) {
-	s.prefix = c.identity.ID + "/"
+	s.prefix = c.Identity().ID + "/"
 	s.copyPause(ctx, c)
-	star, err := c.StartStar(StarConfig{ID: "s"})
+	star, err := StartStar(c, StarConfig{ID: "s"})
 	s.must(err)
 	defer star.Kill()
 	last := &acknowledged{deleted: true}
@@ -120,13 +123,13 @@ func (s *restoreSeed) serve(ctx context.Context, c *Cluster, session *Session) {
 			s.streams = append(s.streams, last)
 			_, err = star.Open(ctx, last.id)
 		case request == "append":
-			var p *Pending
+			var p *ingest.Pending
 			p, err = star.Append(ctx, last.id, Bodies(fmt.Append(nil, i)))
 			s.must(err)
 			last.records = append(last.records, fmt.Sprint(i))
 			_, err = p.Wait(ctx)
 		case request == "back up":
-			_, err = c.BackUp(ctx)
+			_, err = BackUp(ctx, c)
 		default:
 			last.deleted, err = true, session.Delete(ctx, last.id)
 		}
@@ -139,7 +142,9 @@ func (s *restoreSeed) copyPause(ctx context.Context, c *Cluster) {
 	s.must(err)
 	defer h.endAsCrash()
 	until := WallClock() + core.Ms(MostPause.Milliseconds())
-	if s.paused = c.copyPauses(ctx, h.driver, map[string]string{keys.PauseObject(keys.GC, until): ""}); !s.paused {
+	key := keys.PauseObject(keys.GC, until)
+	create := core.Create(core.Obj{Store: "std", Key: key}, core.LiteralBody(format.Seal(key, "")), c.Dials.NotAfter(c.Now()))
+	if s.paused = h.driver.Do(ctx, create).Outcome == core.OK; !s.paused {
 		s.Fatal("the pause is not copied")
 	}
 }
@@ -213,7 +218,7 @@ func (s *restoreSeed) checkAtRest() {
 	s.withCluster(func(ctx context.Context, c *Cluster, session *Session) {
 		for _, want := range s.streams {
 			var got []string
-			_, err := session.Read(ctx, want.id, 0, 0, func(r *Record) error {
+			_, err := session.Read(ctx, want.id, 0, 0, func(r *records.Record) error {
 				got = append(got, string(r.Body))
 				return nil
 			})
@@ -221,7 +226,7 @@ func (s *restoreSeed) checkAtRest() {
 				s.Fatalf("%+v is restored with %q, %v", want, got, err)
 			}
 		}
-		if verdict, err := c.Verify(ctx, VerifyOptions{Again: time.Millisecond}); err != nil || !verdict.OK {
+		if verdict, err := Verify(ctx, c, verify.Options{Again: time.Millisecond}); err != nil || !verdict.OK {
 			s.Fatalf("the restored cluster: %+v, %v", verdict, err)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/parallel"
 	"nova/prod/start"
 	"nova/prod/store"
 )
@@ -60,7 +61,7 @@ func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Buckets, o 
 	c = c.without(slices.Concat(o.Lost, o.Retired))
 	ctx, cancel := context.WithTimeout(ctx, max(admitWithin, admitRequests*cl.s3.Latency()))
 	defer cancel()
-	return together(c.buckets(), func(b store.Bucket) (err error) {
+	return parallel.Each(c.buckets(), func(b store.Bucket) (err error) {
 		endpoint, isNew := cl.s3, cl.objects[core.Store(b.Name)] == nil
 		if isNew { // It does not have the cluster's object yet.
 			config := c.S3
@@ -92,7 +93,7 @@ func (r *Restored) probeForServer(ctx context.Context, c Config, cl *Buckets, o 
 func (r *Restored) checkLostAreLeftOut(ctx context.Context, c *Config, cl *Buckets, o *RestoreOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, admitWithin)
 	defer cancel()
-	return together(c.buckets(), func(b store.Bucket) error {
+	return parallel.Each(c.buckets(), func(b store.Bucket) error {
 		if !slices.Contains(o.Lost, core.Store(b.Name)) {
 			return nil
 		}
@@ -104,8 +105,8 @@ func (r *Restored) checkLostAreLeftOut(ctx context.Context, c *Config, cl *Bucke
 	})
 }
 
-// CompareRestore compares the unfinished restore in a metastore with the newest generation in the buckets, for
-// package wiring. The object of a generation names the attempt that has begun it, as the restore's row does.
+// CompareRestore compares the unfinished restore in a metastore with the newest generation in the buckets.
+// The object of a generation names the attempt that has begun it, as the restore's row does.
 func CompareRestore(ctx context.Context, c Config, o RestoreOptions) (start.Attempt, error) {
 	page, err := c.Meta.Rows(ctx, 0, keys.RestoringKey, keys.RestoringKey+"\x00", 1)
 	if err != nil || len(page.Rows) == 0 {
@@ -116,7 +117,7 @@ func CompareRestore(ctx context.Context, c Config, o RestoreOptions) (start.Atte
 		return start.Overtaken, err
 	}
 	defer cl.Close()
-	newest, served, err := cl.newestAttempt(ctx)
+	newest, served, err := newestAttempt(ctx, cl)
 	ours, isAttempt := core.AttemptTime(page.Rows[0].Val)
 	theirs, isDated := core.AttemptTime(newest)
 	switch {
@@ -131,8 +132,8 @@ func CompareRestore(ctx context.Context, c Config, o RestoreOptions) (start.Atte
 
 // newestAttempt returns the attempt that has begun the newest generation, or "" if the cluster was never
 // restored. It also reports whether a process has taken a term in that generation.
-func (c *Buckets) newestAttempt(ctx context.Context) (attempt string, served bool, err error) {
-	q, err := c.newQuestion()
+func newestAttempt(ctx context.Context, c *Buckets) (attempt string, served bool, err error) {
+	q, err := newQuestion(c)
 	if err != nil {
 		return "", false, err
 	}

@@ -11,12 +11,13 @@ import (
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/internal/remedy"
+	"nova/prod/gate"
 )
 
 // CheckMetastore compares the metastore with the buckets, and writes to neither. It returns the error
 // of Open, such as ErrSetBack.
 func CheckMetastore(ctx context.Context, c Config) error {
-	c.Looks = true
+	c.ReadOnly = true
 	cl, err := Open(ctx, c)
 	if err == nil {
 		cl.Close()
@@ -48,7 +49,7 @@ func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o R
 		return err
 	}
 	if o.Asked != nil { // The cluster may have started meanwhile.
-		if err := cl.checkUnwritten(ctx, o.Asked.before); err != nil {
+		if err := checkUnwritten(ctx, cl.Buckets, o.Asked.before); err != nil {
 			return err
 		}
 	} else if time.Since(asked) > leastToAnswer {
@@ -63,14 +64,14 @@ func (r *Restored) giveUpSetBack(ctx context.Context, c Config, cl *Cluster, o R
 	// The stamp shows if a newer copy answers the transaction than the one that was checked.
 	rows, err := meta.Get(ctx, []string{keys.ClusterKey, keys.StampKey})
 	if err != nil {
-		return failedRead{err}
+		return failedRead{Err: err}
 	}
 	if m, err := format.DecodeMembership(rows[0].Val); err != nil || m.ID != r.Cluster.ID {
 		return errInUse
 	}
 	err = CheckMetastore(ctx, c)
-	takenOver := errors.Is(err, ErrForked) || errors.Is(err, ErrSuperseded)
-	if takenOver && o.Asked == nil || !takenOver && !errors.Is(err, ErrSetBack) {
+	takenOver := errors.Is(err, gate.ErrForked) || errors.Is(err, gate.ErrSuperseded)
+	if takenOver && o.Asked == nil || !takenOver && !errors.Is(err, gate.ErrSetBack) {
 		return cmp.Or(err, errInUse)
 	}
 	reply, err := meta.Txn(ctx, []core.Write{

@@ -22,7 +22,7 @@ const localStore = "local"
 func (from *source) checkUploaded(ctx context.Context, cl *Buckets, c *Config, m format.Membership, o *RestoreOptions) error {
 	given, renamed := cl.storeNames(), c.S3.Renamed
 	if !slices.ContainsFunc(given, func(s core.Store) bool { return slices.Contains(m.Stores, s) }) {
-		return cl.misnamed(m, given[0], cmp.Or(renamed[string(given[0])], string(given[0])))
+		return misnamed(cl, m, given[0], cmp.Or(renamed[string(given[0])], string(given[0])))
 	}
 	r, name := mirror.Request{Use: copies.ToRestore}, given[0]
 	bucket := renamed[localStore]
@@ -55,7 +55,7 @@ func (from *source) checkUploaded(ctx context.Context, cl *Buckets, c *Config, m
 }
 
 // misnamed says how to give a store, whose bucket holds a cluster that does not know the store's name.
-func (c *Buckets) misnamed(m format.Membership, given core.Store, bucket string) error {
+func misnamed(c *Buckets, m format.Membership, given core.Store, bucket string) error {
 	store, err := c.s3.Store(given, store.Bucket{Name: string(given)})
 	switch {
 	case err != nil:
@@ -84,7 +84,7 @@ func checkCopy(cl *Buckets, s *store.Store, began core.Ms, o *RestoreOptions) er
 
 // markBegunInBucket spares a new cluster whose bucket is given as local=s3://NAME the check of an upload.
 func (c *Buckets) markBegunInBucket(ctx context.Context) error {
-	if c.identity.Home() != localStore || c.s3.Backend() != nil {
+	if c.Identity().Home() != localStore || c.s3.Backend() != nil {
 		return nil
 	}
 	home, err := c.s3.Store(localStore, store.Bucket{Name: localStore})

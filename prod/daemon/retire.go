@@ -12,6 +12,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/remedy"
+	"nova/prod/admin/salvage"
+	"nova/prod/star/records"
 )
 
 // RetireOptions say which bucket to retire, and what may be lost.
@@ -28,7 +30,7 @@ type Retirement struct {
 	Answers bool         `json:"answers"`
 	Silent  []core.Store `json:"silent"`             // other buckets that do not answer: their copies do not count
 	NewHome core.Store   `json:"new_home,omitempty"` // if the bucket was the home
-	Loss    BucketLoss   `json:"loss"`
+	Loss    salvage.Loss `json:"loss"`
 	Retired bool         `json:"retired"`
 	// Refusal, after a dry run, is why the retirement itself would be refused: one reason a line.
 	Refusal string `json:"refusal,omitempty"`
@@ -53,7 +55,7 @@ func RetireBucket(ctx context.Context, c Config, o RetireOptions) (Retirement, e
 	cl, err := Open(ctx, c)
 	if err == nil {
 		defer cl.Close()
-		err = cl.retire(ctx, &o, &r)
+		err = retireIn(ctx, cl, &o, &r)
 	}
 	if err != nil {
 		return r, fmt.Errorf("retire bucket %s: %w", o.Bucket, err)
@@ -61,8 +63,8 @@ func RetireBucket(ctx context.Context, c Config, o RetireOptions) (Retirement, e
 	return r, nil
 }
 
-func (c *Cluster) retire(ctx context.Context, o *RetireOptions, r *Retirement) error {
-	m, gone, home := c.identity, core.Store(o.Bucket), c.Stores.Home(core.Standard)
+func retireIn(ctx context.Context, c *Cluster, o *RetireOptions, r *Retirement) error {
+	m, gone, home := c.Identity(), core.Store(o.Bucket), c.Stores.Home(core.Standard)
 	switch {
 	case !slices.Contains(m.Stores, gone):
 		return fmt.Errorf("it is none of %s: %s lists them", m.Cluster, c.Spell.Command("nova bucket ls"))
@@ -72,7 +74,7 @@ func (c *Cluster) retire(ctx context.Context, o *RetireOptions, r *Retirement) e
 		return c.CheckHome()
 	}
 	if r.Retired = m.IsRetired(gone); !r.Retired {
-		b, err := c.openAllBuckets(ctx)
+		b, err := openAllBuckets(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -156,7 +158,7 @@ func (b *allBuckets) retire(ctx context.Context, o *RetireOptions, r *Retirement
 		if err := b.fillHome(ctx, o, r); err != nil {
 			return err
 		}
-		if err := b.c.checkStopped(ctx); err != nil { // It would write settled objects to the old home.
+		if err := checkStopped(ctx, b.c.Metadata); err != nil { // It would write settled objects to the old home.
 			return fmt.Errorf("%w, and run this command again", err)
 		}
 	}
@@ -203,13 +205,13 @@ func (b *allBuckets) fillHome(ctx context.Context, o *RetireOptions, r *Retireme
 	gone := core.Store(o.Bucket)
 	moved, err := b.moveHome(ctx, admin.RepairOrder{Stores: b.answering, Keep: true})
 	if err == nil {
-		err = errors.Join(b.checkMoved(&moved), b.c.checkStopped(ctx)) // The copy may have taken hours.
+		err = errors.Join(b.checkMoved(&moved), checkStopped(ctx, b.c.Metadata)) // The copy may have taken hours.
 	}
 	if err != nil {
 		return err
 	}
 	s := b.salvage(without(b.answering, gone))
-	r.Loss = BucketLoss{} // The buckets may have changed meanwhile.
+	r.Loss = salvage.Loss{} // The buckets may have changed meanwhile.
 	if err := s.Slots(ctx, gone, r.Answers, &r.Loss); err != nil {
 		return err
 	}
@@ -221,12 +223,12 @@ func (b *allBuckets) fillHome(ctx context.Context, o *RetireOptions, r *Retireme
 
 // markRetired changes the cluster's row. Before format 3 only the home changes.
 func (b *allBuckets) markRetired(ctx context.Context, gone core.Store, r *Retirement) error {
-	for range verbTries {
+	for range commandTries {
 		m, at, err := b.c.ReadMembership(ctx)
 		if err != nil {
 			return err
 		}
-		if m.Home() != b.c.identity.Home() && m.Home() != r.NewHome || m.IsRetired(r.NewHome) {
+		if m.Home() != b.c.Identity().Home() && m.Home() != r.NewHome || m.IsRetired(r.NewHome) {
 			return errors.New("another bucket has been retired meanwhile: run this command again")
 		}
 		if m = m.WithHome(r.NewHome); !m.IsRetired(gone) {
@@ -237,5 +239,5 @@ func (b *allBuckets) markRetired(ctx context.Context, gone core.Store, r *Retire
 			return nil
 		}
 	}
-	return fmt.Errorf("write the cluster's row: %w: %s", ErrUndecided, b.c.whoIsAway())
+	return fmt.Errorf("write the cluster's row: %w: %s", records.ErrUndecided, b.c.whoIsAway())
 }

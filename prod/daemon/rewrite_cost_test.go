@@ -14,6 +14,7 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/tier"
 	"nova/prod/driver"
+	"nova/prod/star/ingest"
 )
 
 // readCounter counts the GETs of a store.
@@ -60,11 +61,11 @@ func testABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 	d.BacklogBytes = cache / 2 // As in production: the slots of a long batch must fit.
 	c, _ := clusterOn(t, d)
 	ctx := t.Context()
-	s, err := c.NewSession(nil)
+	s, err := NewSession(c, nil)
 	must(err)
 	defer func() { must(s.Close(ctx)) }()
-	tally := &Tally{}
-	star, err := c.StartStar(StarConfig{ID: "s", Tally: tally})
+	tally := &Counters{}
+	star, err := StartStar(c, StarConfig{ID: "s", Counters: tally})
 	must(err)
 	var ids [streams]uint64
 	for i := range ids {
@@ -74,7 +75,7 @@ func testABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 		must(err)
 	}
 	for range rounds {
-		var pending [streams]*Pending
+		var pending [streams]*ingest.Pending
 		for i, id := range ids {
 			pending[i], err = star.Append(ctx, id, Bodies([]byte(strings.Repeat("x", recordBytes))))
 			must(err)
@@ -90,7 +91,7 @@ func testABacklogBeyondTheCacheCostsBySlot(t *testing.T) {
 	for name, store := range c.objects {
 		c.objects[name] = readCounter{store, &gets}
 	}
-	auditor, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally, Cache: cache})
+	auditor, err := StartAuditor(c, AuditorConfig{ID: "a", Counters: tally, Cache: cache})
 	must(err)
 	defer auditor.Kill()
 	eventually(t, "the backlog is rewritten", func() bool {

@@ -46,22 +46,22 @@ var (
 func wholeGate(g *gate.Gate) driver.Interceptor { return g }
 
 // deleteChecks are what a delete must pass, in order.
-func (c *Buckets) deleteChecks(clock *clockGuard) []driver.DeleteCheck {
+func (c *Buckets) deleteChecks(clock *ClockCheck) []driver.DeleteCheck {
 	return []driver.DeleteCheck{clock.checkDelete, c.checkSlotsStay}
 }
 
 // draft is a host whose driver is yet to be made.
 type draft struct {
-	*host
+	*Host
 	driver.Options
 	gate *gate.Gate // or nil
 }
 
 // draftOn begins a host on some rows, without a session and a gate.
-func (c *Buckets) draftOn(rows meta.Metastore, id string, tally *Tally, log *slog.Logger) *draft {
-	tally = cmp.Or(tally, &Tally{})
+func (c *Buckets) draftOn(rows meta.Metastore, id string, tally *Counters, log *slog.Logger) *draft {
+	tally = cmp.Or(tally, &Counters{})
 	env := core.Env{Dials: c.Dials.InProduction(), Stores: c.Stores, Process: processName(id), Generation: c.Generation}
-	return &draft{host: &host{env: env, tally: tally, buckets: c}, Options: driver.Options{
+	return &draft{Host: &Host{env: env, Counters: tally, buckets: c}, Options: driver.Options{
 		Dials: c.Dials, Meta: rows, Stores: c.objects, Retired: c.isRetired, Now: c.Now, Unhedged: !c.s3.About().Networked,
 		Space:  func() core.Space { return core.Space{} },
 		OnNote: countAndLog(tally, log), OnAnswer: tally.measures.answered, Log: log, Incidents: &c.incidents,
@@ -69,10 +69,10 @@ func (c *Buckets) draftOn(rows meta.Metastore, id string, tally *Tally, log *slo
 }
 
 // draft begins a host with a session of its own.
-func (c *Cluster) draft(ttl core.Ms, id string, tally *Tally, log *slog.Logger) (d *draft, err error) {
+func (c *Cluster) draft(ttl core.Ms, id string, tally *Counters, log *slog.Logger) (d *draft, err error) {
 	d = c.draftOn(nil, id, tally, log)
 	if d.gate = c.Gate; d.gate == nil {
-		d.meta, err = c.meta.Session(ttl, c.Log)
+		d.meta, err = c.Meta.Session(ttl, c.Log)
 	} else {
 		d.gated, err = d.gate.NewSession(ttl, c.Log)
 		d.meta = d.gated
@@ -83,8 +83,8 @@ func (c *Cluster) draft(ttl core.Ms, id string, tally *Tally, log *slog.Logger) 
 }
 
 // finish puts the gate and the checks of a role in place, outside all else.
-func (d *draft) finish(r role) (_ *host, err error) {
-	clock := newClockGuard(d.buckets)
+func (d *draft) finish(r role) (_ *Host, err error) {
+	clock := NewClockCheck(d.buckets)
 	if r.gate != nil && d.gate != nil {
 		d.Interceptor = r.gate(d.gate)
 	}
@@ -92,19 +92,19 @@ func (d *draft) finish(r role) (_ *host, err error) {
 		d.DeleteChecks = d.buckets.deleteChecks(clock)
 	}
 	if r.checksDates {
-		d.Meta = &guardedMetastore{Metastore: d.Meta, clockGuard: clock}
+		d.Meta = &clockedMetastore{Metastore: d.Meta, ClockCheck: clock}
 	}
 	d.driver, err = driver.New(d.Options)
 	if err != nil {
 		return nil, err
 	}
-	return d.host, nil
+	return d.Host, nil
 }
 
 var errNoGate = errors.New("the cluster is open only for reading")
 
 // StarHost makes the host of a star, whose session lasts for ttl without a renewal.
-func (c *Cluster) StarHost(id string, ttl core.Ms, blobs driver.Blobs, tally *Tally, log *slog.Logger) (*host, error) {
+func (c *Cluster) StarHost(id string, ttl core.Ms, blobs driver.Blobs, tally *Counters, log *slog.Logger) (*Host, error) {
 	if c.Gate == nil {
 		return nil, errNoGate
 	}
@@ -125,7 +125,7 @@ type ReaderParts struct {
 }
 
 // ReaderHost makes the host for reads, and for the requests that need no star.
-func (c *Cluster) ReaderHost(p ReaderParts, tally *Tally) (*host, error) {
+func (c *Cluster) ReaderHost(p ReaderParts, tally *Counters) (*Host, error) {
 	d, err := c.draft(c.Dials.SessionTTL, "session", tally, c.Log)
 	if err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ type AuditorParts struct {
 }
 
 // AuditorHost makes the host of the duties, which yield to appends.
-func (c *Cluster) AuditorHost(id string, p AuditorParts, tally *Tally, log *slog.Logger) (*host, error) {
+func (c *Cluster) AuditorHost(id string, p AuditorParts, tally *Counters, log *slog.Logger) (*Host, error) {
 	if c.Gate == nil {
 		return nil, errNoGate
 	}
@@ -159,10 +159,10 @@ func (c *Cluster) AuditorHost(id string, p AuditorParts, tally *Tally, log *slog
 	if err != nil {
 		return nil, err
 	}
-	count, jobs := d.OnNote, &jobTimes{measures: &d.tally.measures}
+	count, jobs := d.OnNote, &jobTimes{measures: &d.Counters.measures}
 	d.OnNote = func(n core.Note) { count(n); p.OnNote(n) }
 	d.OnAnswer = func(e core.Effect, r core.Reply, took time.Duration) {
-		d.tally.measures.answered(e, r, took)
+		d.Counters.measures.answered(e, r, took)
 		jobs.answered(e, r, took)
 		p.OnAnswer(e, r)
 	}
@@ -185,7 +185,7 @@ func (c *Cluster) AuditorHost(id string, p AuditorParts, tally *Tally, log *slog
 }
 
 // OperatorHost makes a host for a duty's work outside the duties. tally may be nil.
-func (c *Cluster) OperatorHost(id string, tally *Tally, log *slog.Logger) (*host, error) {
+func (c *Cluster) OperatorHost(id string, tally *Counters, log *slog.Logger) (*Host, error) {
 	d, err := c.draft(c.Dials.SessionTTL, id, tally, log)
 	if err != nil {
 		return nil, err
@@ -194,7 +194,7 @@ func (c *Cluster) OperatorHost(id string, tally *Tally, log *slog.Logger) (*host
 }
 
 // BackupHost makes a host that takes and prunes backups.
-func (c *Cluster) BackupHost(log *slog.Logger) (*host, error) {
+func (c *Cluster) BackupHost(log *slog.Logger) (*Host, error) {
 	d, err := c.draft(c.Dials.SessionTTL, "backup", nil, log)
 	if err != nil {
 		return nil, err
@@ -204,7 +204,7 @@ func (c *Cluster) BackupHost(log *slog.Logger) (*host, error) {
 }
 
 // BucketHost makes a host for Nova's own objects, such as backups, holds and questions. It refuses every use of a row.
-func (c *Buckets) BucketHost() (*host, error) {
+func (c *Buckets) BucketHost() (*Host, error) {
 	return c.draftOn(noRows{}, "backup", nil, c.Log).finish(asBackup)
 }
 
@@ -215,21 +215,21 @@ type RestoreRows interface {
 }
 
 // RestoreHost makes the host of a restore.
-func (c *Buckets) RestoreHost(rows RestoreRows, interceptor driver.Interceptor) (*host, error) {
+func (c *Buckets) RestoreHost(rows RestoreRows, interceptor driver.Interceptor) (*Host, error) {
 	d := c.draftOn(rows, "backup", nil, c.Log)
 	d.ScanAt, d.Interceptor = rows.Rows, interceptor
 	return d.finish(asBackup)
 }
 
 // TrialHost makes the host of a restore on temporary rows.
-func (c *Buckets) TrialHost(id string, rows meta.Metastore, interceptor driver.Interceptor, now func() core.Ms) (*host, error) {
+func (c *Buckets) TrialHost(id string, rows meta.Metastore, interceptor driver.Interceptor, now func() core.Ms) (*Host, error) {
 	d := c.draftOn(rows, id, nil, c.Log)
 	d.Interceptor, d.Now = interceptor, now
 	return d.finish(asTrial)
 }
 
 // HelperHost makes a host for a command's few requests to some stores.
-func (c *Cluster) HelperHost(id string, log *slog.Logger, stores map[core.Store]driver.ObjectStore) (*host, error) {
+func (c *Cluster) HelperHost(id string, log *slog.Logger, stores map[core.Store]driver.ObjectStore) (*Host, error) {
 	d, err := c.draft(c.Dials.SessionTTL, id, nil, log)
 	if err != nil {
 		return nil, err
@@ -239,7 +239,7 @@ func (c *Cluster) HelperHost(id string, log *slog.Logger, stores map[core.Store]
 }
 
 // InspectorHost is HelperHost for a command that reads everything, within budgets, and reports its findings itself.
-func (c *Cluster) InspectorHost(id string, stores map[core.Store]driver.ObjectStore, bytes *driver.Budget, requests map[core.Store]*driver.Budget) (*host, error) {
+func (c *Cluster) InspectorHost(id string, stores map[core.Store]driver.ObjectStore, bytes *driver.Budget, requests map[core.Store]*driver.Budget) (*Host, error) {
 	d, err := c.draft(c.Dials.SessionTTL, id, nil, c.Log)
 	if err != nil {
 		return nil, err

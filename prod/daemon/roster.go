@@ -16,13 +16,13 @@ import (
 
 // NewRoster prepares the part of a process in the roster of its cluster. peers
 // carries its requests to other servers. The Metrics of t include the roster's from then on.
-func NewRoster(c *Cluster, t *Tally, name string, peers http.RoundTripper) (*roster.Roster, error) {
+func NewRoster(c *Cluster, t *Counters, name string, peers http.RoundTripper) (*roster.Roster, error) {
 	// Leases are renewed after a third of their time, so this one outlasts those of a killed process's stars.
 	session, err := c.checked.Session(c.starLease()*8/5, c.Log)
 	if err != nil {
 		return nil, err
 	}
-	r := roster.New(roster.Config{ID: processName(name), Meta: c.meta, Session: session, Now: c.Now, Buckets: bucketProbe{c}, Peers: peers})
+	r := roster.New(roster.Config{ID: processName(name), Meta: c.Meta, Session: session, Now: c.Now, Buckets: bucketProbe{c}, Peers: peers})
 	t.Include(r.Metrics()...)
 	return r, nil
 }

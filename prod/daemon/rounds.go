@@ -10,10 +10,10 @@ import (
 
 var causes = [...]plan.Cause{plan.CauseQuota, plan.CauseMemory, plan.CauseStaging, plan.CauseBulk, plan.CauseRestart, plan.CauseDeletion}
 
-// roundTally counts the rounds of rewrites for each of causes.
-type roundTally [len(causes)]atomic.Int64
+// roundCounters counts the rounds of rewrites for each of causes.
+type roundCounters [len(causes)]atomic.Int64
 
-func (r *roundTally) add(n core.Note) {
+func (r *roundCounters) add(n core.Note) {
 	if n.Kind != core.NoteDenormRipened {
 		return
 	}
@@ -23,7 +23,7 @@ func (r *roundTally) add(n core.Note) {
 }
 
 // Rounds returns how many rounds of rewrites have begun early, for each cause.
-func (t *Tally) Rounds() map[plan.Cause]int64 {
+func (t *Counters) Rounds() map[plan.Cause]int64 {
 	all := map[plan.Cause]int64{}
 	for i, cause := range causes {
 		all[cause] = t.rounds[i].Load()

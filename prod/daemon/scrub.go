@@ -67,7 +67,7 @@ func scrubPage() int { return sizes.Limit(64, 2) }
 type scrub struct {
 	*Scrubbed
 	c       *Cluster
-	host    *host
+	host    *Host
 	options *ScrubOptions
 	batch   scrubBatch
 	checked slotSet  // each is read once, however many streams it holds
@@ -92,7 +92,7 @@ type scrubbedPlace struct {
 
 // Scrub reads the live records of streams in every store that should have them, and compares their
 // checksums. It goes on from state, which is empty at first, and keeps it up to date.
-func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) error {
+func Scrub(ctx context.Context, c *Cluster, o ScrubOptions, state *Scrubbed) error {
 	scope := o.Basin + "/" + o.Stream
 	if state.Scope != "" && state.Scope != scope {
 		return fmt.Errorf("scrub: the unfinished scrub is of %q, not of %q: give the same basin and stream, or start a new scrub", state.Scope, scope)
@@ -108,7 +108,7 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 	}
 	defer h.endAsCrash() // It holds no lease.
 	s := &scrub{Scrubbed: state, c: c, host: h, options: &o, checked: slotSet{}, intact: slotSet{}}
-	records, copies, err := c.CountDamage(ctx)
+	records, copies, err := CountDamage(ctx, c.Metadata)
 	s.room = [2]int64{mostDamageRows - records, mostDamageRows - copies}
 	if err == nil {
 		err = s.readStreams(ctx)
@@ -129,7 +129,7 @@ func (c *Cluster) Scrub(ctx context.Context, o ScrubOptions, state *Scrubbed) er
 // records, which may be of any stream.
 func (s *scrub) addUnabsorbed(ctx context.Context) error {
 	s.Missing = slices.DeleteFunc(s.Missing, func(m MissingRange) bool { return m.Unabsorbed })
-	return s.c.missingInSlots(ctx, map[slotID]*missingSlot{}, func(m MissingRange) error {
+	return missingInSlots(ctx, s.c.Metadata, map[slotID]*missingSlot{}, func(m MissingRange) error {
 		if m.Unabsorbed && s.admit(len(s.Missing), true, new(int64)) {
 			m.Object = keys.Slot(m.Slots.Star, m.Slots.Epoch, m.Slots.From)
 			s.Missing = append(s.Missing, m)
@@ -234,7 +234,7 @@ func (s *scrub) flush(ctx context.Context) error {
 // checkRecords checks a place by its present ref, and notes the finding.
 func (s *scrub) checkRecords(ctx context.Context, p *scrubbedPlace) error {
 	suspect := duty.Suspect{Stream: p.id, Record: p.End - 1, ReadOnly: !s.options.Report || s.room[0] <= 0}
-	for range verbTries {
+	for range commandTries {
 		var m duty.RecordCheck
 		v := core.Working
 		if err := s.host.Run(ctx, func(t core.Turn) bool { v = m.Step(t, &s.host.env, suspect); return v != core.Working }); err != nil {
@@ -294,7 +294,7 @@ func (s *scrub) checkCopies(ctx context.Context, objects [][]core.Obj, needed fu
 		if m.Bad == nil || needed != nil && !needed(key) || slices.ContainsFunc(s.Copies, func(d DamagedObject) bool { return d.Object == key }) {
 			continue
 		}
-		for try, v := 0, core.Again; s.options.Report && s.room[1] > 0 && v == core.Again && try < verbTries; try++ {
+		for try, v := 0, core.Again; s.options.Report && s.room[1] > 0 && v == core.Again && try < commandTries; try++ {
 			m = duty.CopyCheck{}
 			if err := s.host.Run(ctx, func(t core.Turn) bool { v = m.Step(t, &s.host.env, key, stores, false); return v != core.Working }); err != nil {
 				return err

@@ -98,7 +98,7 @@ func (s *scrub) termObject(ctx context.Context) []string {
 
 // lackingGeneration returns those of some stores that lack the object with which the last restore has
 // ended the older etcd. Only its key counts, so it cannot be damaged.
-func lackingGeneration(ctx context.Context, h *host, stores []core.Store) (lacking []core.Store) {
+func lackingGeneration(ctx context.Context, h *Host, stores []core.Store) (lacking []core.Store) {
 	for _, store := range stores {
 		object := core.Obj{Store: store, Key: keys.GenerationObject(h.env.Generation)}
 		if h.env.Generation > 1 && h.driver.Do(ctx, core.Stat(object)).Outcome == core.Absent {

@@ -11,6 +11,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 )
 
@@ -37,7 +38,7 @@ func (p *partReads) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Each part is read whole into memory, and has up to 5 MiB.
 func TestAScrubReadsFewPartsOfABackupAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		stores := memstores.Start(t, DefaultDials())
+		stores := memstores.Start(t, shipped.Dials())
 		config, reads := configOf(t, stores), &partReads{next: stores.S3Handler}
 		config.S3.URL, _ = stores.Serve(reads)
 		c := opened(t, config)
@@ -54,7 +55,7 @@ func TestAScrubReadsFewPartsOfABackupAtOnce(t *testing.T) {
 		reads.all, reads.most = 0, 0
 		reads.mu.Unlock()
 		var found Scrubbed
-		if err := c.Scrub(t.Context(), ScrubOptions{}, &found); err != nil || reads.all < scrubWidth || reads.most > 8 {
+		if err := Scrub(t.Context(), c, ScrubOptions{}, &found); err != nil || reads.all < scrubWidth || reads.most > 8 {
 			t.Errorf("%d parts are read, %d at once: %v", reads.all, reads.most, err)
 		}
 	})

@@ -39,7 +39,7 @@ func (s *scrub) readNames(ctx context.Context, from, end string) error {
 		width = 1
 	}
 	for {
-		page, err := s.c.meta.Rows(ctx, 0, from, end, width)
+		page, err := s.c.Meta.Rows(ctx, 0, from, end, width)
 		if err != nil || len(page.Rows) == 0 {
 			return err
 		}
@@ -84,7 +84,7 @@ func (l *streamLookup) readFrom(ctx context.Context, c *Cluster, record uint64) 
 	l.placePage = placePage{more: true}
 	for l.err == nil && l.more && len(l.places) < sizes.Limit(scrubAhead, 2) {
 		var page placePage
-		page, l.err = c.placesAt(ctx, c.Stores, l.id, record, scrubPage())
+		page, l.err = placesAt(ctx, c.Metadata, c.Stores, l.id, record, scrubPage())
 		l.more = page.more
 		if n := len(page.places); n > 0 {
 			l.stream, l.places = page.stream, append(l.places, page.places...)

@@ -121,7 +121,7 @@ func (c *slottedCluster) open(t *testing.T) *Cluster {
 
 func (c *slottedCluster) scrub(t *testing.T, o ScrubOptions, state *Scrubbed) error {
 	o.Basin = "b"
-	return c.open(t).Scrub(t.Context(), o, state)
+	return Scrub(t.Context(), c.open(t), o, state)
 }
 
 func (c *slottedCluster) between(from, end string) []string {
@@ -338,12 +338,12 @@ func TestAScrubBelievesAStoreOnlyOnceItIsAdmitted(t *testing.T) {
 		c.takesNoProbe.Store(true)
 		on := c.open(t)
 		var before, after Scrubbed
-		if err := on.Scrub(t.Context(), ScrubOptions{Basin: "b"}, &before); err != nil || len(before.Missing)+len(before.Copies) > 0 || before.Unchecked == 0 {
+		if err := Scrub(t.Context(), on, ScrubOptions{Basin: "b"}, &before); err != nil || len(before.Missing)+len(before.Copies) > 0 || before.Unchecked == 0 {
 			t.Errorf("before the store is admitted: %+v, %v", before, err)
 		}
 		c.takesNoProbe.Store(false)
 		time.Sleep(time.Minute)
-		if err := on.Scrub(t.Context(), ScrubOptions{Basin: "b"}, &after); err != nil || len(after.Missing) != 1 {
+		if err := Scrub(t.Context(), on, ScrubOptions{Basin: "b"}, &after); err != nil || len(after.Missing) != 1 {
 			t.Errorf("once the store is admitted: %+v, %v", after, err)
 		}
 	})

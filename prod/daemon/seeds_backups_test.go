@@ -17,6 +17,8 @@ import (
 	"nova/core/restore"
 	"nova/core/serve"
 	"nova/internal/testkit/steptest"
+	"nova/prod/gate"
+	"nova/prod/star/records"
 	"nova/prod/start"
 )
 
@@ -62,7 +64,7 @@ func (s *clusterSeed) backUp() {
 		if last {
 			err = c.LastBackup(ctx, time.Minute)
 		} else {
-			_, err = c.BackUp(ctx)
+			_, err = BackUp(ctx, c)
 		}
 		after := s.objects(keys.ManifestsPrefix)
 		s.expect(err != nil || after[len(after)-1].Key > before[len(before)-1].Key, "there is no new backup: %v", after)
@@ -92,14 +94,14 @@ func (s *clusterSeed) damageBackup() []core.Obj {
 func (s *clusterSeed) checkBackups(damaged []core.Obj) {
 	whole, o := len(damaged) < len(s.config.buckets()), ScrubOptions{Report: s.oneIn(2, "report")}
 	s.query(s.inCluster(func(ctx context.Context, c *Cluster) error {
-		v, err := c.VerifyBackups(ctx)
+		v, err := VerifyBackups(ctx, c.Buckets)
 		s.expect(err != nil || (len(v.Problems) == 0) == whole || whole && s.disturbed(), "%v is damaged: %+v", damaged, v)
 		return err
 	}))
 	s.query(s.inCluster(func(ctx context.Context, c *Cluster) error {
 		var found Scrubbed
 		for range 1 + s.below("resumptions", 2) {
-			if err := c.Scrub(ctx, o, &found); err != nil {
+			if err := Scrub(ctx, c, o, &found); err != nil {
 				return err
 			}
 		}
@@ -121,9 +123,9 @@ func (s *clusterSeed) checkAbsent() {
 			}
 		}
 		var found Scrubbed
-		s.must(c.Scrub(ctx, ScrubOptions{}, &found))
+		s.must(Scrub(ctx, c, ScrubOptions{}, &found))
 		s.expect(!found.Intact() && strings.HasPrefix(found.Copies[0].Object, kind), "without %s a scrub finds %+v", kind, found)
-		v, err := c.VerifyBackups(ctx)
+		v, err := VerifyBackups(ctx, c.Buckets)
 		s.expect(slices.Contains(v.Problems, "there is only one backup") == (kind == keys.ManifestsPrefix), "without %s: %+v", kind, v)
 		return err
 	}))
@@ -199,8 +201,8 @@ func (s *clusterSeed) restore(logIsLost bool) {
 	case "rolled back":
 		s.Locked(s.rollBack)
 		err := CheckMetastore(s.Context(), s.config)
-		s.expect(errors.Is(err, ErrSetBack), "a metastore that is rolled back: %v", err)
-		forked = errors.Is(err, ErrForked)
+		s.expect(errors.Is(err, gate.ErrSetBack), "a metastore that is rolled back: %v", err)
+		forked = errors.Is(err, gate.ErrForked)
 	}
 	alive := s.oneIn(4, "a process runs")
 	if alive {
@@ -225,7 +227,7 @@ func (s *clusterSeed) restore(logIsLost bool) {
 	s.setObject(core.Obj{Store: "a", Key: keys.Question(WallClock() - 3_600_000)}, "a restore that was killed")
 	causes := thatApply(map[string]bool{
 		"in use": state == "current" || state != "empty" && !replaces, "are running": alive && (o.RefuseAlive || replaces),
-		ErrForked.Error(): forked, "quota": s.config.EtcdQuota == 1, "held all settled": slices.Contains(o.Lost, "a") && !o.AcceptLoss,
+		gate.ErrForked.Error(): forked, "quota": s.config.EtcdQuota == 1, "held all settled": slices.Contains(o.Lost, "a") && !o.AcceptLoss,
 		"a restore would fail": logIsLost && replaces, "has written to the buckets": opposed,
 		"server's first standard bucket": o.Serves && slices.Contains(o.Lost, core.Store(s.config.Buckets[core.Standard][0])),
 	})
@@ -278,11 +280,11 @@ func (s *clusterSeed) repairGeneration() {
 		object := core.Obj{Store: "a", Key: keys.GenerationObject(c.Generation)}
 		s.damage(object, "")
 		var found Scrubbed
-		if err := c.Scrub(ctx, ScrubOptions{}, &found); err != nil {
+		if err := Scrub(ctx, c, ScrubOptions{}, &found); err != nil {
 			return err
 		}
 		s.checkCopies([]core.Obj{object}, &found)
-		_, err := c.RepairBuckets(ctx, RepairOptions{})
+		_, err := RepairBuckets(ctx, c, RepairOptions{})
 		s.expect(s.disturbed() || s.object(object) != "", "%v is not repaired: %v", object, err)
 		return err
 	}))
@@ -298,7 +300,7 @@ func (s *clusterSeed) readPast() {
 	then, hold := WallClock(), Hold{Name: "undo", For: oneOf(s, "hold", 0, time.Minute), About: Recovery{Basin: "one"}}
 	time.Sleep(100 * time.Millisecond)
 	s.shorten()
-	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error { return errorOf(c.BackUp(ctx)) }))
+	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error { return errorOf(BackUp(ctx, c)) }))
 	if parts := s.objects(keys.PartsPrefix); s.oneIn(3, "the later backup is damaged") {
 		s.damage(parts[len(parts)-1], "damaged")
 	}
@@ -324,8 +326,8 @@ func (s *clusterSeed) readPast() {
 		s.expect(!p.IsHeld() || len(s.objects(keys.HoldsPrefix)) > 1, "no bucket has the hold")
 		for _, b := range s.batches {
 			var got string
-			_, err := p.Read(ctx, b.stream.id, b.end-2, b.end, func(r *Record) error { got += string(r.Body); return nil })
-			if err != nil && Reason(err) != serve.Lost {
+			_, err := p.Read(ctx, b.stream.id, b.end-2, b.end, func(r *records.Record) error { got += string(r.Body); return nil })
+			if err != nil && records.Reason(err) != serve.Lost {
 				return err
 			}
 			s.expect(b.isIn(got) == (b.state == intact) && b.isIn(got) == (err == nil), "%v reads as %q, %v", b, got, err)
@@ -333,7 +335,7 @@ func (s *clusterSeed) readPast() {
 				s.checkLostRange(b, err)
 			}
 		}
-		held, err := p.Buckets().Holds(ctx)
+		held, err := Holds(ctx, p.Buckets())
 		s.expect(s.disturbed() || (hold.For > 0) == (len(held) == 1 && held[0].Recovery == hold.About), "the holds are %+v", held)
 		p.Release(ctx)
 		s.expect(s.disturbed() || len(s.objects(keys.HoldsPrefix)) == 1, "a release leaves %v", s.objects(keys.HoldsPrefix))

@@ -36,7 +36,7 @@ func TestSeedsOfRetirements(t *testing.T) {
 		}
 		s.once(s.inSession(s.readAll))
 		s.change(8, s.inCluster(func(ctx context.Context, c *Cluster) error {
-			dropped, err := c.Dropped(ctx)
+			dropped, err := Dropped(ctx, c)
 			s.expect(len(dropped) == 0, "stars that ended in good order have dropped %+v", dropped)
 			return err
 		}))
@@ -61,9 +61,9 @@ func (s *clusterSeed) withRow(key, val string) (undo func()) {
 func (s *clusterSeed) runStar() (stop func()) {
 	c, err := Open(s.Context(), s.config)
 	s.must(err)
-	session, err := c.NewSession(nil)
+	session, err := NewSession(c, nil)
 	s.must(err)
-	star, err := c.StartStar(StarConfig{ID: "running"})
+	star, err := StartStar(c, StarConfig{ID: "running"})
 	s.must(err)
 	s.addStream(s.Context(), session, star, serve.Spec{Bucket: "one"})
 	s.must(session.Close(s.Context()))

@@ -12,8 +12,10 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
+	"nova/prod/star/records"
 )
 
 // A star's clock goes ahead of its store's, and stays there or is corrected. A recovery to a right time has every
@@ -23,7 +25,7 @@ func TestSeedsOfARecoveryAfterAClockWasAhead(t *testing.T) {
 	coverage := steptest.Cover(t, staysAhead)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newClusterSeed(c, "a/a")
-		s.config.Dials = memstores.ForLongWaits(DefaultDials())
+		s.config.Dials = memstores.ForLongWaits(shipped.Dials())
 		s.once(s.create)
 		lead, corrected := oneOf[core.Ms](s, "lead", 120_000, 0, 40_000), s.oneIn(3, "is corrected")
 		var o RestoreOptions
@@ -34,7 +36,7 @@ func TestSeedsOfARecoveryAfterAClockWasAhead(t *testing.T) {
 			return now
 		}
 		s.once(s.inSession(func(ctx context.Context, session *Session) error {
-			star, err := session.c.StartStar(StarConfig{ID: "s"})
+			star, err := StartStar(session.Cluster, StarConfig{ID: "s"})
 			s.must(err)
 			stream := s.addStream(ctx, session, star, serve.Spec{Bucket: "one"})
 			s.Locked(func() { ahead = lead })
@@ -72,10 +74,10 @@ func TestSeedsOfAnUnprovenClock(t *testing.T) {
 	coverage := steptest.Cover(t, kept, vouched)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newClusterSeed(c, "a/a")
-		s.config.Dials = memstores.ForLongWaits(DefaultDials())
+		s.config.Dials = memstores.ForLongWaits(shipped.Dials())
 		s.once(s.create)
 		s.once(s.inSession(func(ctx context.Context, session *Session) error {
-			star, err := session.c.StartStar(StarConfig{ID: "s"})
+			star, err := StartStar(session.Cluster, StarConfig{ID: "s"})
 			s.must(err)
 			stream := s.addStream(ctx, session, star, serve.Spec{Bucket: "one", MaxAge: oneOf[core.Ms](s, "policy", maxAge, 3*maxAge)})
 			s.appendTo(ctx, star, stream)
@@ -85,12 +87,12 @@ func TestSeedsOfAnUnprovenClock(t *testing.T) {
 		s.config.Clock = func() core.Ms { return WallClock() + week }
 		directory.Unproven.Store(&core.Unproven{Lead: week, Since: s.config.Clock()})
 		s.once(s.inSession(func(_ context.Context, session *Session) error {
-			ctx, tally := s.Context(), &Tally{} // It outlasts a command.
-			a, err := session.c.StartAuditor(AuditorConfig{ID: "a", Tally: tally})
+			ctx, tally := s.Context(), &Counters{} // It outlasts a command.
+			a, err := StartAuditor(session.Cluster, AuditorConfig{ID: "a", Counters: tally})
 			s.must(err)
 			defer a.Kill()
 			judge := func(when string, expired bool) {
-				_, err := session.Read(ctx, stream.id, 0, 0, func(*Record) error { return nil })
+				_, err := session.Read(ctx, stream.id, 0, 0, func(*records.Record) error { return nil })
 				mark, _ := format.DecodeNumber(s.row(keys.Trim(stream.id)))
 				isHidden := errors.As(err, new(*Trimmed))
 				s.expect(isHidden == expired && (mark > 0) == expired && (isHidden || err == nil), "%s, the watermark is %d and a read gets %v", when, mark, err)
@@ -102,7 +104,7 @@ func TestSeedsOfAnUnprovenClock(t *testing.T) {
 			if coverage.Event(c, vouched, isVouchedFor); isVouchedFor {
 				directory.Unproven.Store(nil)
 				time.Sleep(margin)
-				_, err := session.Read(ctx, stream.id, 0, 0, func(*Record) error { return nil })
+				_, err := session.Read(ctx, stream.id, 0, 0, func(*records.Record) error { return nil })
 				s.expect(errors.As(err, new(*Trimmed)), "once the week is proven, a read gets %v", err)
 			}
 			time.Sleep(time.Duration(stream.MaxAge)*time.Millisecond + margin)

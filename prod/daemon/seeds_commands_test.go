@@ -188,7 +188,7 @@ func (s *clusterSeed) inCluster(run func(context.Context, *Cluster) error) comma
 
 func (s *clusterSeed) inSession(run func(context.Context, *Session) error) command {
 	return s.inCluster(func(ctx context.Context, c *Cluster) error {
-		session, err := c.NewSession(nil)
+		session, err := NewSession(c, nil)
 		if err != nil {
 			return err
 		}

@@ -17,7 +17,9 @@ import (
 	"nova/core/admin"
 	"nova/core/backup"
 	"nova/core/keys"
+	"nova/internal/shipped"
 	"nova/internal/testkit/steptest"
+	"nova/prod/admin/verify"
 )
 
 // Objects are lost, damaged and misplaced. Operators find out which records suffer, repair them, or accept their loss.
@@ -90,9 +92,9 @@ func (s *clusterSeed) scrub() {
 	s.change(50, s.inCluster(func(ctx context.Context, c *Cluster) error {
 		found, recorded := saved, s.rowsUnder("damage/")
 		if saved.Scope != "" {
-			s.must(s.refusal(c.Scrub(ctx, ScrubOptions{Basin: "other"}, &found), "unfinished scrub"))
+			s.must(s.refusal(Scrub(ctx, c, ScrubOptions{Basin: "other"}, &found), "unfinished scrub"))
 		}
-		err := c.Scrub(ctx, o, &found)
+		err := Scrub(ctx, c, o, &found)
 		s.expect(o.Report || slices.Equal(recorded, s.rowsUnder("damage/")), "a scrub records without Report")
 		if o.Basin != "" && !slices.ContainsFunc(s.streams, covers) {
 			return s.refusal(err, "there is no basin or stream")
@@ -123,12 +125,12 @@ func (s *clusterSeed) checkCopies(replicas []core.Obj, found *Scrubbed) {
 }
 
 func (s *clusterSeed) verify() {
-	o := VerifyOptions{Quick: s.oneIn(3, "quick"), Report: s.oneIn(2, "report"), Again: time.Millisecond}
+	o := verify.Options{Quick: s.oneIn(3, "quick"), Report: s.oneIn(2, "report"), Again: time.Millisecond}
 	o.BytesPerSecond = oneOf(s, "rate", 0, 1e7)
 	noteOptions(s, &o, "Again", "Position")
 	run := s.inCluster(func(ctx context.Context, c *Cluster) error {
-		o.Position = cmp.Or(o.Position, &VerifyPosition{}) // A run goes on from one that has failed.
-		v, err := c.Verify(ctx, o)
+		o.Position = cmp.Or(o.Position, &verify.Position{}) // A run goes on from one that has failed.
+		v, err := Verify(ctx, c, o)
 		if err != nil {
 			return err
 		}
@@ -138,7 +140,7 @@ func (s *clusterSeed) verify() {
 		var text strings.Builder
 		s.must(v.Print(&text))
 		s.expect(strings.Contains(text.String(), "every invariant holds") == v.OK, "%+v is printed as %s", v, &text)
-		recorded, err := c.Violations(ctx)
+		recorded, err := RecordedViolations(ctx, c.Metadata)
 		if o.Report && !s.disturbed() && len(s.rows(keys.DamagedRecordsRange())) == 0 {
 			s.expect(int(recorded.Count) == len(v.Breaches), "%v is recorded as %+v", v.Breaches, recorded)
 		}
@@ -158,7 +160,7 @@ func (s *clusterSeed) verifyOneChange() {
 			defer s.setObject(o, s.object(o))
 			s.setObject(o, strings.Replace(s.object(o), b.body, strings.ToUpper(b.body), 1))
 		}
-		v, err := c.Verify(ctx, VerifyOptions{Again: time.Millisecond})
+		v, err := Verify(ctx, c, verify.Options{Again: time.Millisecond})
 		s.expect(err != nil || !v.OK, "verify overlooks a change of %v", b)
 		return err
 	}))
@@ -166,7 +168,7 @@ func (s *clusterSeed) verifyOneChange() {
 
 func (s *clusterSeed) missing(c *Metadata) (all []MissingRange) {
 	s.spared(func() {
-		s.must(c.Missing(s.Context(), func(m MissingRange) error { all = append(all, m); return nil }))
+		s.must(Missing(s.Context(), c, func(m MissingRange) error { all = append(all, m); return nil }))
 	})
 	return all
 }
@@ -174,14 +176,14 @@ func (s *clusterSeed) missing(c *Metadata) (all []MissingRange) {
 // listMissing needs only the metastore. Records that were put back stay listed until somebody looks.
 func (s *clusterSeed) listMissing() {
 	s.query(func(ctx context.Context) error {
-		c, err := OpenMetastore(ctx, s.config.Meta, DefaultDials(), s.config.Log)
+		c, err := OpenMetastore(ctx, s.config.Meta, shipped.Dials(), s.config.Log)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
 		s.expect(c.UndoWindow() == s.config.Dials.ReadGrace && c.Dials.Shards == 1, "the cluster's dials are not adopted")
 		var all []MissingRange
-		if err := c.Missing(ctx, func(m MissingRange) error { all = append(all, m); return nil }); err != nil {
+		if err := Missing(ctx, c, func(m MissingRange) error { all = append(all, m); return nil }); err != nil {
 			return err
 		}
 		s.expect(slices.Equal(all, s.missing(c)), "a fault shortens the list to %+v", all)
@@ -191,14 +193,14 @@ func (s *clusterSeed) listMissing() {
 				s.expect(!b.isAmong(all[i:i+1]) || s.originals[b.replicas[0]] != "" && m.Name == b.stream.Name, "%v is listed in %+v", b, m)
 			}
 		}
-		left, err := c.LeftOf(ctx)
+		left, err := LeftOf(ctx, c)
 		if err != nil {
 			return err
 		}
 		for _, m := range all {
 			s.expect(m.Row != "" || strings.Contains(left[m.Slots.Star].Hindrance(nil), "missing"), "%+v hinders no star", m)
 		}
-		return c.DamagedObjects(ctx, func(d DamagedObject) error {
+		return DamagedObjects(ctx, c, func(d DamagedObject) error {
 			s.expect(s.originals[core.Obj{Store: d.Bad[0], Key: d.Object}] != "", "an intact object is listed: %v", d)
 			return nil
 		})
@@ -217,22 +219,22 @@ func (s *clusterSeed) acceptLoss() {
 func (s *clusterSeed) acceptLossIn(only string) {
 	defer s.allowLoss(noBatch)
 	s.change(30, s.inSession(func(ctx context.Context, session *Session) (err error) {
-		listed := s.missing(session.c.Metadata)
+		listed := s.missing(session.Cluster.Metadata)
 		s.allowLoss(func(b *seedBatch) bool {
 			return b.mayBeLost || b.state == unreadable && b.isAmong(listed) && (only == "" || only == b.replicas[0].Key)
 		})
-		defer auditSoon(ctx, session.c)()
+		defer auditSoon(ctx, session.Cluster)()
 		var ranges []AcceptedRange
 		if object, notSettled := keys.ParseSettled(only); notSettled == nil {
-			ranges, err = session.AcceptDamage(ctx, object)
+			ranges, err = AcceptDamage(ctx, session, object)
 		} else {
 			star, epoch, slot, _ := keys.ParseSlot(only) // No star means all.
-			ranges, err = session.AcceptLost(ctx, admin.Loss{Star: star, Epoch: epoch, From: slot, To: slot + 1})
+			ranges, err = AcceptLost(ctx, session, admin.Loss{Star: star, Epoch: epoch, From: slot, To: slot + 1})
 		}
 		if err != nil {
 			return err
 		}
-		s.expectBackup(ctx, session.c, len(ranges) > 0)
+		s.expectBackup(ctx, session.Cluster, len(ranges) > 0)
 		s.checkRecords()
 		for _, b := range s.live(unreadable) {
 			s.expect(!b.mayBeLost, "%v, although its loss is accepted: %+v", b, ranges)
@@ -283,7 +285,7 @@ func (s *clusterSeed) repair() {
 	defer s.allowLoss(noBatch)
 	s.change(60, s.inCluster(func(ctx context.Context, c *Cluster) error {
 		listed := s.missing(c.Metadata)
-		r, err := c.RepairBuckets(ctx, o)
+		r, err := RepairBuckets(ctx, c, o)
 		if r.Refusal != "" && o.DryRun {
 			err = errors.New(r.Refusal)
 		}
@@ -313,11 +315,11 @@ func (s *clusterSeed) repairPartly() (applies bool) {
 		s.damage(b.replicas[0], "")
 	}
 	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
-		return c.Scrub(ctx, ScrubOptions{Report: true}, &Scrubbed{})
+		return Scrub(ctx, c, ScrubOptions{Report: true}, &Scrubbed{})
 	}))
 	o, before := oneOf(s, "repair", RepairOptions{Rebuild: true}, RepairOptions{AcceptLoss: true}), s.rows(keys.RefsRange())
 	run := s.inCluster(func(ctx context.Context, c *Cluster) error {
-		_, failure := c.RepairBuckets(ctx, o)
+		_, failure := RepairBuckets(ctx, c, o)
 		list, err := c.listBackups(ctx)
 		s.must(err)
 		for _, ref := range s.rows(keys.RefsRange()) {
@@ -355,7 +357,7 @@ func (s *clusterSeed) reclaim() {
 	noteOptions(s, &o)
 	s.change(100, s.inCluster(func(ctx context.Context, c *Cluster) error {
 		wasTaken := isTaken()
-		r, err := c.Reclaim(ctx, o)
+		r, err := Reclaim(ctx, c, o)
 		s.expect(!isTaken() || !needed && !o.DryRun, "%v is taken: %+v", leak, r)
 		if err != nil || wasTaken {
 			return err

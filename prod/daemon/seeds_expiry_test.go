@@ -12,8 +12,10 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
+	"nova/prod/star/records"
 )
 
 // A reader is slow, its clock is ahead, and the policy may be lifted under it. It gets no record that has expired,
@@ -22,11 +24,11 @@ func TestSeedsOfExpiringReads(t *testing.T) {
 	const maxAge, margin = 20_000, 2500 // A date shows the store's clock only to a second and a half.
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newClusterSeed(c, "a/x")
-		s.config.Dials = memstores.ForLongWaits(DefaultDials())
+		s.config.Dials = memstores.ForLongWaits(shipped.Dials())
 		s.once(s.create)
 		var written []core.Ms // by record
 		s.once(s.inSession(func(ctx context.Context, session *Session) error {
-			star, err := session.c.StartStar(StarConfig{ID: "s"})
+			star, err := StartStar(session.Cluster, StarConfig{ID: "s"})
 			s.must(err)
 			stream := s.addStream(ctx, session, star, serve.Spec{Bucket: "one", MaxAge: maxAge})
 			for range 3 {
@@ -42,7 +44,7 @@ func TestSeedsOfExpiringReads(t *testing.T) {
 		s.change(20, s.inSession(func(ctx context.Context, session *Session) error {
 			from, pause := uint64(s.below("from", len(written))), oneOf(s, "pause", 0, 2*time.Second, 8*time.Second)
 			lifts := ahead == 0 && s.oneIn(3, "lifts the policy")
-			next, err := session.Read(ctx, id, from, 0, func(r *Record) error {
+			next, err := session.Read(ctx, id, from, 0, func(r *records.Record) error {
 				if r.SeqNum != from || !lifted && WallClock() > written[from]+maxAge+margin {
 					s.Errorf("record %d is read in place of %d, at an age of %d", r.SeqNum, from, WallClock()-written[from])
 				}
@@ -60,7 +62,7 @@ func TestSeedsOfExpiringReads(t *testing.T) {
 				s.expect(!lifted || trimmed.First <= mark, "records expire without a policy")
 				return nil
 			}
-			if errors.Is(err, ErrUndecided) && ahead > s.config.Dials.Skew {
+			if errors.Is(err, records.ErrUndecided) && ahead > s.config.Dials.Skew {
 				return nil
 			}
 			s.expect(err != nil || next == from && int(next) == len(written), "a read ends at %d", next)

@@ -120,7 +120,7 @@ func (s *firstStarts) start(ctx context.Context, server *firstServer) {
 		}
 		if err == nil {
 			c.Close()
-			s.Locked(func() { s.noteServed(server, c.identity.ID) })
+			s.Locked(func() { s.noteServed(server, c.Identity().ID) })
 			return
 		}
 		if strings.Contains(err.Error(), "another first start") && !IsTransient(err) {

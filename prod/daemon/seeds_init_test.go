@@ -15,6 +15,7 @@ import (
 	"nova/internal/format0"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
+	"nova/prod/admin/verify"
 	"nova/prod/mirror"
 	"nova/prod/store"
 )
@@ -139,13 +140,13 @@ func (s *clusterSeed) openWrongly(ctx context.Context, config Config, cause stri
 	var refusals []error
 	switch cause {
 	case "also has the bucket x":
-		refusals = append(refusals, errorOf(c.Verify(ctx, VerifyOptions{})), c.Scrub(ctx, ScrubOptions{}, &Scrubbed{}))
+		refusals = append(refusals, errorOf(Verify(ctx, c, verify.Options{})), Scrub(ctx, c, ScrubOptions{}, &Scrubbed{}))
 	case "give the home":
-		refusals = append(refusals, errorOf(c.NewSession(nil)), errorOf(c.StartAuditor(AuditorConfig{ID: "a"})),
-			errorOf(c.Reclaim(ctx, ReclaimOptions{})), errorOf(c.RepairBuckets(ctx, RepairOptions{})))
+		refusals = append(refusals, errorOf(NewSession(c, nil)), errorOf(StartAuditor(c, AuditorConfig{ID: "a"})),
+			errorOf(Reclaim(ctx, c, ReclaimOptions{})), errorOf(RepairBuckets(ctx, c, RepairOptions{})))
 		fallthrough
 	default:
-		refusals = append(refusals, errorOf(c.StartStar(StarConfig{ID: "s"})))
+		refusals = append(refusals, errorOf(StartStar(c, StarConfig{ID: "s"})))
 	}
 	for _, err := range refusals {
 		s.must(s.refusal(err, cause))

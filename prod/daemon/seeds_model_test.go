@@ -18,6 +18,8 @@ import (
 	"nova/internal/retry"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
+	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 	"nova/prod/store"
 )
 
@@ -124,7 +126,7 @@ func (s *clusterSeed) drawHistory() {
 func (s *clusterSeed) write() {
 	class := oneOf(s, "class", core.Standard, core.Express)
 	s.once(s.inSession(func(ctx context.Context, session *Session) error {
-		star, err := session.c.StartStar(StarConfig{ID: fmt.Sprint("s", len(s.streams)), Class: class})
+		star, err := StartStar(session.Cluster, StarConfig{ID: fmt.Sprint("s", len(s.streams)), Class: class})
 		s.must(err)
 		defer func() { s.must(star.Close(ctx)) }()
 		streams := []*seedStream{s.addStream(ctx, session, star, serve.Spec{Bucket: "one", Class: class})}
@@ -150,7 +152,7 @@ func (s *clusterSeed) addStream(ctx context.Context, session *Session, star *Sta
 }
 
 func (s *clusterSeed) appendTo(ctx context.Context, star *Star, streams ...*seedStream) {
-	var pending []*Pending
+	var pending []*ingest.Pending
 	for _, stream := range streams {
 		stream.end += 2
 		b := &seedBatch{stream: stream, body: fmt.Sprintf("<%d to %d>", stream.id, stream.end), end: stream.end, state: intact}
@@ -166,20 +168,20 @@ func (s *clusterSeed) appendTo(ctx context.Context, star *Star, streams ...*seed
 
 // audit runs an auditor for long enough to rewrite the slots.
 func (s *clusterSeed) audit() {
-	config := AuditorConfig{ID: "a", Guard: oneOf(s, "guard", GuardRefuses, GuardReports, GuardOff), Tally: &Tally{}}
+	config := AuditorConfig{ID: "a", Guard: oneOf(s, "guard", GuardRefuses, GuardReports, GuardOff), Counters: &Counters{}}
 	config.BytesPerSecond = oneOf(s, "rate", 0, 1e6, 2e8, 1e12)
 	if s.oneIn(2, "other limits") {
 		config.Cache, config.RequestsPerSecond, config.DeletesPerSecond, config.IdleBackupEvery = 64<<20, 1e4, 1e4, time.Minute
 	}
 	noteOptions(s, &config, "ID", "StagingBytes", "StagingDir", "StagingFile", "PlannedStaging") // These slots would never reach the file.
 	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
-		a, err := c.StartAuditor(config)
+		a, err := StartAuditor(c, config)
 		s.must(err)
 		s.checkWidth(a.host.env.Dials.MemberWidth, config.BytesPerSecond)
 		time.Sleep(time.Second)
 		return a.Close(ctx)
 	}))
-	s.expect(config.Tally.Objections.Load() == 0, "the guard objects")
+	s.expect(config.Counters.Objections.Load() == 0, "the guard objects")
 }
 
 // checkWidth requires that an auditor writes as many outputs at once as its budget finishes in a quarter of their grace.
@@ -200,7 +202,7 @@ func auditSoon(ctx context.Context, c *Cluster) (stop func()) {
 		if retry.Sleep(ctx, 100*time.Millisecond) != nil {
 			return
 		}
-		if a, err := c.StartAuditor(AuditorConfig{ID: "a"}); err == nil { // Otherwise the command fails.
+		if a, err := StartAuditor(c, AuditorConfig{ID: "a"}); err == nil { // Otherwise the command fails.
 			<-ctx.Done()
 			_ = a.Close(context.Background())
 		}
@@ -216,7 +218,7 @@ func (s *clusterSeed) shorten() {
 	s.change(8, s.inSession(func(ctx context.Context, session *Session) error {
 		if stream.deleted {
 			err := session.Delete(ctx, stream.id)
-			if Reason(err) == serve.NoStream && s.row(keys.Stream(stream.id)) == "" {
+			if records.Reason(err) == serve.NoStream && s.row(keys.Stream(stream.id)) == "" {
 				return nil
 			}
 			return err
@@ -308,14 +310,14 @@ func (s *clusterSeed) readAll(ctx context.Context, session *Session) error {
 	for _, b := range s.live() {
 		var got string
 		count := b.end - b.first()
-		_, err := session.Read(ctx, b.stream.id, b.first(), count, func(r *Record) error { got += string(r.Body); return nil })
+		_, err := session.Read(ctx, b.stream.id, b.first(), count, func(r *records.Record) error { got += string(r.Body); return nil })
 		switch {
 		case err == nil:
 			s.expect(got == strings.Repeat(b.body, int(count)), "%v reads as %q", b, got)
-		case Reason(err) == serve.Lost:
+		case records.Reason(err) == serve.Lost:
 			s.expect(b.state == givenUp, "%v: %v", b, err)
 			s.checkLostRange(b, err)
-		case b.state == intact || (Reason(err) != serve.Missing && Reason(err) != serve.Damaged):
+		case b.state == intact || (records.Reason(err) != serve.Missing && records.Reason(err) != serve.Damaged):
 			return fmt.Errorf("%v: %w", b, err)
 		}
 	}

@@ -48,7 +48,7 @@ func (s *clusterSeed) readPastWithoutSlots() {
 	var o RestoreOptions
 	o.Until = WallClock()
 	time.Sleep(100 * time.Millisecond)
-	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error { return errorOf(c.BackUp(ctx)) }))
+	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error { return errorOf(BackUp(ctx, c)) }))
 	for range 1 + s.below("slots", 2) {
 		for _, slot := range oneOf(s, "batch", s.batches...).replicas {
 			s.damage(slot, "")

@@ -22,6 +22,8 @@ import (
 	"nova/core/law"
 	"nova/core/serve"
 	"nova/internal/testkit/steptest"
+	"nova/prod/admin/verify"
+	"nova/prod/star/records"
 )
 
 // What operators and their monitoring are told is true, or an error.
@@ -49,7 +51,7 @@ func (s *clusterSeed) describeStreams(ctx context.Context, session *Session) err
 			continue
 		}
 		id, lookupErr := session.Lookup(ctx, want.Bucket, want.Name)
-		s.expect(lookupErr != nil && Reason(lookupErr) != serve.NoStream || id == want.id, "%+v is looked up as %d, %v", want, id, lookupErr)
+		s.expect(lookupErr != nil && records.Reason(lookupErr) != serve.NoStream || id == want.id, "%+v is looked up as %d, %v", want, id, lookupErr)
 		tail, _, tailErr := session.TailWithoutLeader(ctx, want.id)
 		s.expect(tailErr != nil || tail.Next == want.end, "%+v ends at %+v", want, tail)
 		refs, err := session.Unsettled(ctx, want.id)
@@ -62,11 +64,11 @@ func (s *clusterSeed) describeStreams(ctx context.Context, session *Session) err
 
 // countWork compares the counts of markers and slots with the rows.
 func (s *clusterSeed) countWork(ctx context.Context, session *Session) error {
-	markers, failed := session.c.Markers(ctx)
+	markers, failed := session.Cluster.Markers(ctx)
 	for _, q := range []keys.Queue{keys.Settle, keys.Retention, keys.Teardown, keys.TrimCheck} {
 		s.expect(markers == nil || int(markers[q.String()]) == len(s.rows(keys.MarkersRange(q, 0))), "markers: %v", markers)
 		least := len(s.rows(keys.DrainRange(q, 0, WallClock())))
-		b, err := session.c.Backlog(ctx, q)
+		b, err := BacklogOf(ctx, session.Cluster.Metadata, q)
 		most := len(s.rows(keys.DrainRange(q, 0, WallClock())))
 		s.expect(err != nil || least <= int(b.Due) && int(b.Due) <= most && b.Parked == 0, "%d markers of %v are due: %+v", least, q, b)
 		failed = errors.Join(failed, err)
@@ -82,7 +84,7 @@ func (s *clusterSeed) countSlots(ctx context.Context, session *Session) error {
 			slots[key] = true
 		}
 	}
-	left, err := session.LeftOf(ctx, "s0")
+	left, err := LeftOfStar(ctx, session.Cluster.Metadata, "s0")
 	s.expect(err != nil || int(left.Slots) >= len(slots) && (left.Hindrance(nil) == "" || len(s.originals) > 0), "%v count as %+v", slots, left)
 	return err
 }
@@ -100,12 +102,12 @@ func (s *clusterSeed) damageRow() {
 	s.once(s.inSession(func(ctx context.Context, session *Session) error {
 		defer s.withRow(key, "\xff damaged")()
 		var found Scrubbed
-		s.Log(key, s.describeStreams(ctx, session), s.readAll(ctx, session), session.c.Scrub(ctx, ScrubOptions{Basin: "one"}, &found))
-		s.expect(len(found.Missing)+len(s.missing(session.c.Metadata)) == 0, "a scrub finds %+v", found)
-		s.must(errorOf(session.c.Nodes(ctx)))
-		v, err := session.c.Verify(ctx, VerifyOptions{Quick: true, Report: true, Again: time.Millisecond})
+		s.Log(key, s.describeStreams(ctx, session), s.readAll(ctx, session), Scrub(ctx, session.Cluster, ScrubOptions{Basin: "one"}, &found))
+		s.expect(len(found.Missing)+len(s.missing(session.Cluster.Metadata)) == 0, "a scrub finds %+v", found)
+		s.must(errorOf(Nodes(ctx, session.Cluster.Metadata)))
+		v, err := Verify(ctx, session.Cluster, verify.Options{Quick: true, Report: true, Again: time.Millisecond})
 		s.expect(slices.ContainsFunc(v.Breaches, func(b law.Breach) bool { return b.Key == key }), "verify overlooks %s: %+v, %v", key, v, err)
-		recorded, unread := session.c.Violations(ctx)
+		recorded, unread := RecordedViolations(ctx, session.Cluster.Metadata)
 		s.expect(recorded.Count > 0, "the violation is not recorded: %q, %v", v.Notes, unread)
 		return err
 	}))
@@ -113,11 +115,11 @@ func (s *clusterSeed) damageRow() {
 
 func (s *clusterSeed) pause(q keys.Queue) {
 	s.change(2, s.inCluster(func(ctx context.Context, c *Cluster) error {
-		until, err := c.PauseDuties(ctx, 10*time.Minute, "why", q)
+		until, err := PauseDuties(ctx, c.Metadata, 10*time.Minute, "why", q)
 		if err != nil {
 			return err
 		}
-		all, err := c.Pauses(ctx)
+		all, err := Pauses(ctx, c.Metadata)
 		s.expect(err != nil || len(all) == 1 && all[0].Duty == q.String() && all[0].Until == until, "the pauses are %+v", all)
 		return err
 	}))
@@ -125,7 +127,7 @@ func (s *clusterSeed) pause(q keys.Queue) {
 
 func (s *clusterSeed) resume(q keys.Queue) {
 	s.change(3, s.inCluster(func(ctx context.Context, c *Cluster) error {
-		err := c.ResumeDuties(ctx, q)
+		err := ResumeDuties(ctx, c.Metadata, q)
 		s.expect(err != nil || len(s.rows(keys.PausesRange())) == 0, "%v is still paused", q)
 		return err
 	}))
@@ -141,9 +143,9 @@ func (s *clusterSeed) pauseAndResume() {
 func (s *clusterSeed) decommission() {
 	s.change(25, s.inSession(func(ctx context.Context, session *Session) error {
 		progress := oneOf(s, "progress", nil, func(admin.Report) {})
-		done, r, err := session.Decommission(ctx, admin.Order{Star: "s0", Force: s.oneIn(2, "force")}, progress)
+		done, r, err := Decommission(ctx, session.Cluster, admin.Order{Star: "s0", Force: s.oneIn(2, "force")}, progress)
 		s.expect(!done || len(s.objects(keys.SlotsPrefix+"s0/")) == 0, "a star with slots is decommissioned: %+v", r)
-		nodes, failed := session.c.Nodes(ctx)
+		nodes, failed := Nodes(ctx, session.Cluster.Metadata)
 		begun := s.row(keys.Decommission("s0")) != ""
 		s.expect(failed != nil || nodes[0].Name == "s0" && (nodes[0].State != "dead") == begun && !nodes[0].Alive, "after %+v: %+v", r, nodes)
 		return errors.Join(err, failed)
@@ -154,7 +156,7 @@ func (s *clusterSeed) decommission() {
 func (s *clusterSeed) monitor() {
 	audits, outage := !s.oneIn(3, "no auditor"), oneOf(s, "outage", "", "meta", "a")
 	s.once(s.inSession(func(ctx context.Context, session *Session) error {
-		c, tally, mux, server := session.c, &Tally{}, http.NewServeMux(), NewShutdown(s.config.Log)
+		c, tally, mux, server := session.Cluster, &Counters{}, http.NewServeMux(), NewShutdown(s.config.Log)
 		get := func(path string) *httptest.ResponseRecorder {
 			w := httptest.NewRecorder()
 			mux.ServeHTTP(w, httptest.NewRequest("GET", path, nil))
@@ -166,7 +168,7 @@ func (s *clusterSeed) monitor() {
 				s.expect(strings.Contains(text, "\nnova_"+line) == want, "the metrics have %q: %t", line, !want)
 			}
 		}
-		star, err := c.StartStar(StarConfig{ID: "watched", Tally: tally})
+		star, err := StartStar(c, StarConfig{ID: "watched", Counters: tally})
 		s.must(err)
 		server.Stars = []*Star{star}
 		server.Probes(mux, c)
@@ -175,7 +177,7 @@ func (s *clusterSeed) monitor() {
 			s.expect(get("/readyz").Code == 503, "a server that has ended is ready")
 		}()
 		if audits {
-			a, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally, IdleBackupEvery: oneOf(s, "idle backups", 0, time.Minute)})
+			a, err := StartAuditor(c, AuditorConfig{ID: "a", Counters: tally, IdleBackupEvery: oneOf(s, "idle backups", 0, time.Minute)})
 			s.must(err)
 			server.Auditors = []*Auditor{a}
 		}
@@ -184,7 +186,7 @@ func (s *clusterSeed) monitor() {
 		time.Sleep(300 * time.Millisecond)
 		s.expect(get("/readyz").Code == 200, "%s", get("/readyz").Body)
 		s.expect(get("/healthz?star=watched").Code == 200 && get("/healthz?star=other").Code == 421, "a server mistakes its stars")
-		nodes, err := c.Nodes(ctx)
+		nodes, err := Nodes(ctx, c.Metadata)
 		isWhole := func(n Node) bool {
 			return n.Name == "watched" && n.Alive && len(n.Replicas) == len(s.config.Buckets[core.Standard])
 		}
@@ -217,7 +219,7 @@ func (s *clusterSeed) mixHistories() {
 	other.Birth++
 	defer s.withRow(key, other.Encode())()
 	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
-		v, err := c.Verify(ctx, VerifyOptions{Quick: true})
+		v, err := Verify(ctx, c, verify.Options{Quick: true})
 		s.expect(!v.OK && strings.Contains(fmt.Sprint(v.Breaches), "two copies"), "verify overlooks two histories: %+v, %v", v, err)
 		return err
 	}))
@@ -251,14 +253,14 @@ func (s *clusterSeed) parkAndPutBack() {
 	s.expect(len(s.rows(keys.ParkedRange(keys.Retention, 0))) > 0, "no marker is parked")
 	s.change(8, s.inSession(func(ctx context.Context, session *Session) error {
 		unlisted := len(s.rows(keys.ParkRange()))
-		if err := session.c.Parked(ctx, "", func(ParkedMarker) error { unlisted--; return nil }); err != nil {
+		if err := Parked(ctx, session.Cluster.Metadata, "", func(ParkedMarker) error { unlisted--; return nil }); err != nil {
 			return err
 		}
-		left, failed := session.LeftOf(ctx, "s0")
+		left, failed := LeftOfStar(ctx, session.Cluster.Metadata, "s0")
 		s.expect(unlisted == 0 && (left.Parked > 0) == (left.Hindrance(nil) != ""), "%d markers are not listed; %+v", unlisted, left)
-		u, err := session.Unpark(ctx, admin.Unparking{})
+		u, err := Unpark(ctx, session.Cluster, admin.Unparking{})
 		s.expect(err != nil || len(s.rows(keys.ParkRange())) == int(u.Stays) && (u.Stays == 0 || s.disturbed()), "markers stay parked")
-		s.expectBackup(ctx, session.c, err == nil && u.PutBack > 0)
+		s.expectBackup(ctx, session.Cluster, err == nil && u.PutBack > 0)
 		return errors.Join(failed, err)
 	}))
 }

@@ -106,7 +106,7 @@ func (s *clusterSeed) findDamage() {
 	s.drawHistory()
 	s.damageRecords()
 	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
-		return c.Scrub(ctx, ScrubOptions{Report: true}, &Scrubbed{})
+		return Scrub(ctx, c, ScrubOptions{Report: true}, &Scrubbed{})
 	}))
 }
 
@@ -116,7 +116,7 @@ func (s *clusterSeed) listIncidents() {
 		s.setObject(core.Obj{Store: "a", Key: incident.Prefix + f.Name}, f.Bytes)
 	}
 	s.query(s.inCluster(func(ctx context.Context, c *Cluster) error {
-		got, err := c.IncidentFiles(ctx)
+		got, err := IncidentFiles(ctx, c.Buckets)
 		s.expect(err != nil || slices.Equal(got, want), "the incident files are %v, and the operator gets %v", want, got)
 		return err
 	}))

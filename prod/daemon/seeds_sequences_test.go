@@ -16,6 +16,8 @@ import (
 	"nova/core/restore"
 	"nova/core/serve"
 	"nova/internal/testkit/steptest"
+	"nova/prod/admin/verify"
+	"nova/prod/star/records"
 )
 
 // Restores, recoveries and repairs follow one another in any order, between the work of clients and auditors. Each
@@ -36,7 +38,7 @@ func TestSeedsOfSequences(t *testing.T) {
 			}))
 		}
 		s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
-			v, err := c.Verify(ctx, VerifyOptions{Again: time.Millisecond})
+			v, err := Verify(ctx, c, verify.Options{Again: time.Millisecond})
 			s.expect(err != nil || v.OK, "the invariants must hold after all commands: %v", v.Breaches)
 			return err
 		}))
@@ -83,7 +85,7 @@ func (s *sequenceSeed) compareStreams(ctx context.Context, session *Session, the
 			want = then.streams[i]
 		}
 		in, err := session.Info(ctx, stream.id)
-		if err != nil && Reason(err) != serve.NoStream && Reason(err) != serve.Deleted {
+		if err != nil && records.Reason(err) != serve.NoStream && records.Reason(err) != serve.Deleted {
 			return err
 		}
 		isGone := err != nil || in.Stream.Deleted
@@ -100,7 +102,7 @@ func (s *sequenceSeed) appendMore() {
 		return
 	}
 	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
-		star, err := c.StartStar(StarConfig{ID: "again-" + stream.Class.String(), Class: stream.Class})
+		star, err := StartStar(c, StarConfig{ID: "again-" + stream.Class.String(), Class: stream.Class})
 		s.must(err)
 		s.must(errorOf(star.Open(ctx, stream.id)))
 		s.appendTo(ctx, star, stream)
@@ -111,7 +113,7 @@ func (s *sequenceSeed) appendMore() {
 // auditLong runs an auditor until dead slots and objects are deleted, and old backups with them.
 func (s *sequenceSeed) auditLong() {
 	s.once(s.inCluster(func(ctx context.Context, c *Cluster) error {
-		a, err := c.StartAuditor(AuditorConfig{ID: "a"})
+		a, err := StartAuditor(c, AuditorConfig{ID: "a"})
 		s.must(err)
 		time.Sleep(3 * time.Duration(c.Dials.ReadGrace) * time.Millisecond)
 		return a.Close(ctx)
@@ -208,8 +210,8 @@ func (s *sequenceSeed) compareRecords(ctx context.Context, p *Past, then modelPa
 			continue
 		}
 		var got string
-		_, err := p.Read(ctx, stream.id, first, b.end, func(r *Record) error { got += string(r.Body); return nil })
-		if err != nil && Reason(err) != serve.Lost {
+		_, err := p.Read(ctx, stream.id, first, b.end, func(r *records.Record) error { got += string(r.Body); return nil })
+		if err != nil && records.Reason(err) != serve.Lost {
 			return err
 		}
 		whole := err == nil && state == intact && got == strings.Repeat(b.body, int(b.end-first))
@@ -247,7 +249,7 @@ func (s *sequenceSeed) loseAndRepair() {
 		first := true
 		s.change(60, s.inCluster(func(ctx context.Context, c *Cluster) error {
 			defer func() { first = dryRun }()
-			r, err := c.RepairBuckets(ctx, RepairOptions{AcceptLoss: true, DryRun: dryRun})
+			r, err := RepairBuckets(ctx, c, RepairOptions{AcceptLoss: true, DryRun: dryRun})
 			if err == nil && r.Refusal != "" {
 				err = fmt.Errorf("the repair would be refused: %s", r.Refusal)
 			}

@@ -225,7 +225,7 @@ func (t *checkedTable) VacuumNote() string { return map[bool]string{true: "a slo
 // watchDatabase requires that the reports follow those problems as they come and go.
 func (s *settingsSeed) watchDatabase() {
 	config, table := s.config, &checkedTable{}
-	config.Postgres, config.Looks = table, true
+	config.Postgres, config.ReadOnly = table, true
 	c, err := Open(s.Context(), config)
 	s.must(err)
 	defer c.Close()

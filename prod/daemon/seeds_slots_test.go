@@ -30,10 +30,10 @@ func (s *clusterSeed) loseSlots() {
 		if star, epoch, slot, err := keys.ParseSlot(named); err == nil {
 			soon, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
-			ranges, err := session.AcceptLost(soon, admin.Loss{Star: star, Epoch: epoch, From: slot, To: slot + 1})
+			ranges, err := AcceptLost(soon, session, admin.Loss{Star: star, Epoch: epoch, From: slot, To: slot + 1})
 			s.expect(ranges == nil, "%+v is given up without an auditor: %v", ranges, err)
 		}
-		listed := s.missing(session.c.Metadata)
+		listed := s.missing(session.Cluster.Metadata)
 		accepted := slices.DeleteFunc(slices.Clone(listed), func(m MissingRange) bool { return !m.Accepted })
 		for _, b := range s.live(unreadable) {
 			s.expect(b.isAmong(listed) && b.isAmong(accepted) == (b.replicas[0].Key == named), "%v; %s is accepted: %+v", b, named, listed)
@@ -52,7 +52,7 @@ func (s *clusterSeed) damageUnabsorbed() {
 	s.once(s.create)
 	s.unjudged = true
 	s.once(s.inSession(func(ctx context.Context, session *Session) error {
-		star, err := session.c.StartStar(StarConfig{ID: "s"})
+		star, err := StartStar(session.Cluster, StarConfig{ID: "s"})
 		s.must(err)
 		defer star.Kill()
 		stream := s.addStream(ctx, session, star, serve.Spec{Bucket: "one"})
@@ -75,7 +75,7 @@ func (s *clusterSeed) damageUnabsorbed() {
 	s.audit()
 	s.query(s.inCluster(func(ctx context.Context, c *Cluster) error {
 		var found Scrubbed
-		err := c.Scrub(ctx, ScrubOptions{Basin: "one"}, &found)
+		err := Scrub(ctx, c, ScrubOptions{Basin: "one"}, &found)
 		s.expect(err != nil || len(found.Missing) == 1 && found.Missing[0].Problem() == "missing or damaged", "a scrub finds %+v", found)
 		return err
 	}))
@@ -87,8 +87,8 @@ func (s *clusterSeed) damageUnabsorbed() {
 		s.batches = s.batches[:len(s.batches)-1]
 	}
 	s.change(20, s.inSession(func(ctx context.Context, session *Session) error {
-		defer auditSoon(ctx, session.c)()
-		return errorOf(session.AcceptLost(ctx, admin.Loss{}))
+		defer auditSoon(ctx, session.Cluster)()
+		return errorOf(AcceptLost(ctx, session, admin.Loss{}))
 	}))
 	time.Sleep(5 * time.Second)
 	s.unjudged = false

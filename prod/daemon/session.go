@@ -16,18 +16,19 @@ import (
 	"nova/core/transcript"
 	"nova/prod/driver"
 	"nova/prod/star/readahead"
+	"nova/prod/star/records"
 	"nova/prod/star/scattered"
 )
 
 // Session runs the verbs of a stream's life and reads streams, one call at a time
 // or many abreast. It leads nothing and holds no lease.
 type Session struct {
-	host   *host
-	c      *Cluster
-	clock  *clockGuard
-	now    func() core.Ms // by which records expire
-	sinks  *sinks
-	reader *readahead.Reader
+	host    *Host
+	Cluster *Cluster
+	clock   *ClockCheck
+	now     func() core.Ms // by which records expire
+	sinks   *sinks
+	reader  *readahead.Reader
 
 	footers knownFooters
 	creates creates
@@ -42,13 +43,13 @@ type Session struct {
 }
 
 // NewSession makes a session.
-func (c *Cluster) NewSession(tally *Tally) (*Session, error) { return c.newSession(tally, c.Now) }
+func NewSession(c *Cluster, tally *Counters) (*Session, error) { return newSession(c, tally, c.Now) }
 
-func (c *Cluster) newSession(tally *Tally, now func() core.Ms) (*Session, error) {
+func newSession(c *Cluster, tally *Counters, now func() core.Ms) (*Session, error) {
 	if err := c.CheckHome(); err != nil {
 		return nil, err
 	}
-	s := &Session{c: c, now: now, clock: newClockGuard(c.Buckets), sinks: &sinks{got: map[int][]byte{}}}
+	s := &Session{Cluster: c, now: now, clock: NewClockCheck(c.Buckets), sinks: &sinks{got: map[int][]byte{}}}
 	s.life, s.end = context.WithCancel(context.Background())
 	memory := c.Memory
 	cache := readahead.NewCache(memory.ReadCache, time.Duration(c.Dials.FooterLife)*time.Millisecond)
@@ -81,7 +82,7 @@ func (s *Session) beginCall(ctx context.Context) (_ context.Context, done func()
 	if err != nil {
 		return nil, nil, err
 	}
-	ctx, cancel := s.c.forMachine(ctx)
+	ctx, cancel := s.Cluster.forMachine(ctx)
 	return ctx, func() { cancel(); leave() }, nil
 }
 
@@ -106,7 +107,7 @@ func (s *Session) driveMachine(ctx context.Context, b transcript.Begin, m any, s
 		return err
 	}
 	defer done()
-	return s.c.runMachine(ctx, s.host, b, m, step)
+	return s.Cluster.runMachine(ctx, s.host, b, m, step)
 }
 
 // verbTries is how often a verb that ended with nothing definite is run again.
@@ -124,15 +125,15 @@ func (s *Session) runUntilDefinite(ctx context.Context, doing string, b transcri
 		})
 		switch {
 		case err != nil:
-			return fmt.Errorf("%s: %w: %w", doing, ErrUndecided, err)
+			return fmt.Errorf("%s: %w: %w", doing, records.ErrUndecided, err)
 		case v == core.Done:
 			return nil
 		case v == core.Broken:
-			return fmt.Errorf("%s: %w: see the log, and %s", doing, ReasonError(serve.Damaged), s.c.Spell.Command("nova verify"))
+			return fmt.Errorf("%s: %w: see the log, and %s", doing, records.ReasonError(serve.Damaged), s.Cluster.Spell.Command("nova verify"))
 		case try == verbTries && (b.Role == transcript.ReadPlan || b.Role == transcript.Seek):
-			return fmt.Errorf("%s: %s", doing, s.c.whoIsAway())
+			return fmt.Errorf("%s: %s", doing, s.Cluster.whoIsAway())
 		case try == verbTries:
-			return fmt.Errorf("%s: %w: %s", doing, ErrUndecided, s.c.whoIsAway())
+			return fmt.Errorf("%s: %w: %s", doing, records.ErrUndecided, s.Cluster.whoIsAway())
 		}
 		s.Pause(ctx)
 	}
@@ -152,7 +153,7 @@ func (s *Session) createAlone(ctx context.Context, spec serve.Spec) (id uint64, 
 		return func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, spec) }
 	})
 	if err == nil {
-		err = ReasonError(m.Reason)
+		err = records.ReasonError(m.Reason)
 	}
 	return m.ID, err
 }
@@ -165,7 +166,7 @@ func (s *Session) Delete(ctx context.Context, id uint64) error {
 		return func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, id) }
 	})
 	if err == nil && m.Reason != serve.Deleted {
-		err = ReasonError(m.Reason)
+		err = records.ReasonError(m.Reason)
 	}
 	return err
 }
@@ -177,7 +178,7 @@ func (s *Session) ClearBasin(ctx context.Context, name string) error {
 		m = serve.ClearBasin{}
 		return func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, name) }
 	})
-	if err = cmp.Or(err, ReasonError(m.Reason)); err != nil {
+	if err = cmp.Or(err, records.ReasonError(m.Reason)); err != nil {
 		return fmt.Errorf("basin %s: %w", name, err)
 	}
 	return nil
@@ -193,10 +194,10 @@ func (s *Session) Trim(ctx context.Context, id, to uint64) (mark uint64, err err
 		return func(t core.Turn, e *core.Env) core.Verdict { return m.Step(t, e, id, to) }
 	})
 	if err == nil {
-		err = ReasonError(m.Reason)
+		err = records.ReasonError(m.Reason)
 	}
 	if err == nil && m.Watermark > 0 {
-		_, err = s.Commit(ctx, plan.ArmTrim(&s.c.Dials, id, m.Watermark, WallClock()))
+		_, err = s.Commit(ctx, plan.ArmTrim(&s.Cluster.Dials, id, m.Watermark, WallClock()))
 	}
 	return m.Watermark, err
 }
@@ -214,7 +215,7 @@ func (s *Session) Configure(ctx context.Context, id uint64, spec serve.Spec) err
 		return func(t core.Turn, e *core.Env) core.Verdict { return m.Configure(t, e, id, spec) }
 	})
 	if err == nil {
-		err = ReasonError(m.Reason)
+		err = records.ReasonError(m.Reason)
 	}
 	return err
 }
@@ -238,13 +239,13 @@ func (s *Session) Get(ctx context.Context, ks ...string) ([]core.Row, error) {
 			return answered
 		})
 	})); err != nil {
-		return nil, fmt.Errorf("read rows %s: %w: %s", ks, err, s.c.whoIsAway())
+		return nil, fmt.Errorf("read rows %s: %w: %s", ks, err, s.Cluster.whoIsAway())
 	}
 	rows := make([]core.Row, len(ks))
 	for i, k := range ks {
 		r := &replies[i]
 		if _, definite := r.Found(); !definite {
-			return nil, fmt.Errorf("read row %s: %s: %s", k, r.Outcome, s.c.whoIsAway())
+			return nil, fmt.Errorf("read row %s: %s: %s", k, r.Outcome, s.Cluster.whoIsAway())
 		}
 		rows[i] = r.Row(k)
 	}
@@ -268,9 +269,9 @@ func (s *Session) Commit(ctx context.Context, writes ...core.Write) (applied boo
 	case core.Conflict:
 		return false, nil
 	case core.Unknown:
-		return false, fmt.Errorf("commit a change: %w: %s", ErrUndecided, s.c.whoIsAway())
+		return false, fmt.Errorf("commit a change: %w: %s", records.ErrUndecided, s.Cluster.whoIsAway())
 	default:
-		return false, fmt.Errorf("write to the metastore: %s: %w", r.Outcome, ErrUndecided)
+		return false, fmt.Errorf("write to the metastore: %s: %w", r.Outcome, records.ErrUndecided)
 	}
 }
 
@@ -283,7 +284,7 @@ func (s *Session) Scan(ctx context.Context, from, end string, limit int) (rows [
 	defer done()
 	r := s.host.driver.Do(ctx, core.Scan(from, end, limit))
 	if r.Outcome != core.OK {
-		return nil, false, fmt.Errorf("read rows from %s on: %s: %s", from, r.Outcome, s.c.whoIsAway())
+		return nil, false, fmt.Errorf("read rows from %s on: %s: %s", from, r.Outcome, s.Cluster.whoIsAway())
 	}
 	if isListed(from) {
 		err = s.awaitLog(ctx)
@@ -298,7 +299,7 @@ func (s *Session) Lookup(ctx context.Context, bucket, name string) (uint64, erro
 		return 0, fmt.Errorf("look stream %s/%s up: %w", bucket, name, err)
 	}
 	if rows[0].Rev == 0 {
-		return 0, ReasonError(serve.NoStream)
+		return 0, records.ReasonError(serve.NoStream)
 	}
 	found, err := format.DecodeName(rows[0].Val)
 	if err != nil {
@@ -323,7 +324,7 @@ func (s *Session) Info(ctx context.Context, id uint64) (Info, error) {
 		return Info{}, fmt.Errorf("describe stream %d: %w", id, err)
 	}
 	if rows[0].Rev == 0 {
-		return Info{}, fmt.Errorf("describe stream %d: %w", id, ReasonError(serve.NoStream))
+		return Info{}, fmt.Errorf("describe stream %d: %w", id, records.ReasonError(serve.NoStream))
 	}
 	in := Info{ID: id}
 	if in.Stream, err = format.DecodeStream(rows[0].Val); err != nil {
@@ -351,13 +352,13 @@ func (s *Session) Streams(ctx context.Context, bucket string, f func(Info) error
 	if bucket != "" {
 		from, end = keys.BucketNamesRange(bucket)
 	}
-	_, err := s.c.Rows(ctx, 0, from, end, func(r core.Row) error {
+	_, err := s.Cluster.Rows(ctx, 0, from, end, func(r core.Row) error {
 		name, err := format.DecodeName(r.Val)
 		if err != nil {
 			return fmt.Errorf("list streams: row %s: %w", r.Key, err)
 		}
 		in, err := s.Info(ctx, name.ID)
-		if Reason(err) == serve.NoStream {
+		if records.Reason(err) == serve.NoStream {
 			return nil // it was deleted just now
 		}
 		if err != nil {
@@ -374,7 +375,7 @@ func (s *Session) Streams(ctx context.Context, bucket string, f func(Info) error
 // Unsettled is how many rows of a stream still name slots of a chain.
 func (s *Session) Unsettled(ctx context.Context, id uint64) (n int, err error) {
 	from, end := keys.RefRange(id, 0)
-	_, err = s.c.Rows(ctx, 0, from, end, func(r core.Row) error {
+	_, err = s.Cluster.Rows(ctx, 0, from, end, func(r core.Row) error {
 		row, err := format.DecodeRef(r.Val)
 		if err != nil {
 			return fmt.Errorf("row %s: %w", r.Key, err)

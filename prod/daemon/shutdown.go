@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"nova/internal/parallel"
 )
 
 // Door is where clients come in; *http.Server is one.
@@ -100,7 +102,7 @@ func (s *Shutdown) endClients(ctx context.Context) error {
 }
 
 func (s *Shutdown) endStars(ctx context.Context) error {
-	return together(s.Stars, func(star *Star) error {
+	return parallel.Each(s.Stars, func(star *Star) error {
 		select {
 		case <-star.Done():
 			star.Kill() // its machine has ended by itself: what is left is its host
@@ -112,20 +114,9 @@ func (s *Shutdown) endStars(ctx context.Context) error {
 }
 
 func (s *Shutdown) endLeases(ctx context.Context) error {
-	err := together(s.Auditors, func(a *Auditor) error { return a.Close(ctx) })
+	err := parallel.Each(s.Auditors, func(a *Auditor) error { return a.Close(ctx) })
 	if s.Session != nil {
 		err = errors.Join(err, s.Session.Close(ctx))
 	}
 	return err
-}
-
-// together ends several parts at the same time.
-func together[T any](parts []T, end func(T) error) error {
-	errs := make([]error, len(parts))
-	var all sync.WaitGroup
-	for i, p := range parts {
-		all.Go(func() { errs[i] = end(p) })
-	}
-	all.Wait()
-	return errors.Join(errs...)
 }

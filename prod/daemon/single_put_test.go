@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/prod/store"
 )
@@ -14,7 +15,7 @@ import (
 // Spec R9, G12.
 func TestAStoreWithoutMultipartUploadsNeedsNoFlag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		stores := memstores.Start(t, DefaultDials())
+		stores := memstores.Start(t, shipped.Dials())
 		config := Config{Meta: stores.Meta, S3: stores.S3, Buckets: stores.Buckets, Dials: stores.Dials, Log: slog.New(slog.DiscardHandler)}
 		config.S3.URL, _ = stores.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Query().Has("uploads") {

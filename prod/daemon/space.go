@@ -11,6 +11,7 @@ import (
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/prod/pressure"
+	"nova/prod/star/records"
 )
 
 // Space is how full etcd was a second ago, and whether it refuses puts. It is zero for a cluster
@@ -19,9 +20,9 @@ func (c *Cluster) Space() (_ core.Space, full bool) { return c.pressure.Space(),
 
 // watchSpace samples etcd's size, and the memory of an embedded one, until the cluster is closed.
 func (c *Cluster) watchSpace(quota int64, heap func() int64) {
-	c.background.Go(func() { c.pressure.Run(c.life, c.meta.Space, quota, c.Log) })
+	c.background.Go(func() { c.pressure.Run(c.life, c.Meta.Space, quota, c.Log) })
 	if c.embedsMetastore {
-		c.background.Go(func() { c.pressure.CountSpanRows(c.life, c.meta) })
+		c.background.Go(func() { c.pressure.CountSpanRows(c.life, c.Meta) })
 		if heap != nil {
 			c.background.Go(func() { c.pressure.WatchHeap(c.life, heap, c.Log) })
 		}
@@ -32,7 +33,7 @@ func (c *Cluster) watchSpace(quota int64, heap func() int64) {
 }
 
 // Pressure says which requests etcd has room for.
-func (s *Session) Pressure() *pressure.Gauge { return &s.c.pressure }
+func (s *Session) Pressure() *pressure.Gauge { return &s.Cluster.pressure }
 
 // TailWithoutLeader is Star.Tail by reads alone. It costs requests to the stores.
 func (s *Session) TailWithoutLeader(ctx context.Context, id uint64) (_ serve.Tail, unabsorbed []serve.Extent, err error) {
@@ -64,10 +65,10 @@ func (s *Session) findEnd(ctx context.Context, id uint64) (serve.FindEnd, error)
 	case err != nil:
 		return serve.FindEnd{}, fmt.Errorf("find the end of stream %d: %w", id, err)
 	case verdict != core.Done:
-		return serve.FindEnd{}, fmt.Errorf("find the end of stream %d: %s", id, s.c.whoIsAway())
+		return serve.FindEnd{}, fmt.Errorf("find the end of stream %d: %s", id, s.Cluster.whoIsAway())
 	}
 	s.footers.add(m.Footers)
-	return m, ReasonError(m.Reason)
+	return m, records.ReasonError(m.Reason)
 }
 
 // knownFooters spares findEnd the slots that it has read before.
@@ -92,13 +93,13 @@ func (k *knownFooters) add(c serve.ChainFooters) {
 }
 
 // ReadExtents is ReadRecent for the extents that TailWithoutLeader has just returned.
-func (s *Session) ReadExtents(ctx context.Context, extents []serve.Extent, from, end uint64, f func(*Record) error) (next uint64, err error) {
+func (s *Session) ReadExtents(ctx context.Context, extents []serve.Extent, from, end uint64, f func(*records.Record) error) (next uint64, err error) {
 	for len(extents) > 0 && extents[0].End() <= from {
 		extents = extents[1:]
 	}
 	if len(extents) == 0 || extents[0].First > from {
 		return from, nil
 	}
-	plan := serve.ReadPlan{Extents: extents, Until: WallClock() + s.c.Dials.PlanTTL}
+	plan := serve.ReadPlan{Extents: extents, Until: WallClock() + s.Cluster.Dials.PlanTTL}
 	return s.reader.Follow(ctx, plan, from, end, math.MaxUint64, f)
 }

@@ -18,25 +18,26 @@ import (
 	"nova/prod/budget"
 	"nova/prod/driver"
 	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 	"nova/prod/star/tails"
 )
 
 // StarConfig says what star to run.
 type StarConfig struct {
-	ID    string // the star's name: it outlives its processes
-	Class core.Class
-	URL   string // where it serves clients, so that other stars can send them here; "": nowhere
-	Batch BatchLimits
-	Tally *Tally // may be shared; nil makes one
+	ID       string // the star's name: it outlives its processes
+	Class    core.Class
+	URL      string // where it serves clients, so that other stars can send them here; "": nowhere
+	Batch    ingest.BatchLimits
+	Counters *Counters // may be shared; nil makes one
 }
 
 // Star runs a star in this process: the core's root machine, and beside it what
 // gathers records into slots.
 type Star struct {
 	id         string
-	host       *host
+	host       *Host
 	log        *slog.Logger
-	batch      *Batcher
+	batch      *ingest.Batcher
 	recent     *ingest.Recent
 	queue      *driver.Queue
 	retryAfter time.Duration
@@ -64,7 +65,7 @@ var errStarGone = errors.New("the star has ended")
 
 // StartStar starts a star. It runs until Close or Kill, or its machine ends; Done
 // says so.
-func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
+func StartStar(c *Cluster, cfg StarConfig) (*Star, error) {
 	if err := keys.CheckStar(cfg.ID); err != nil {
 		return nil, fmt.Errorf("start a star: %w", err)
 	}
@@ -88,7 +89,7 @@ func (c *Cluster) StartStar(cfg StarConfig) (*Star, error) {
 	s.batch.SlowDownWhile(func() bool { return c.s3.Disk().IsTight() })
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
 	var err error
-	s.host, err = c.StarHost(cfg.ID, c.starLease(), s.batch.Blobs(), cfg.Tally, log)
+	s.host, err = c.StarHost(cfg.ID, c.starLease(), s.batch.Blobs(), cfg.Counters, log)
 	if err != nil {
 		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
 	}
@@ -179,13 +180,13 @@ func (s *Star) giveRequest(ctx context.Context, r serve.Request) (answer func() 
 	s.giving.RLock()
 	defer s.giving.RUnlock()
 	if s.closing.Load() && r.Verb != serve.VerbClose {
-		return nil, ReasonError(serve.Closing)
+		return nil, records.ReasonError(serve.Closing)
 	}
 	var to <-chan serve.Answer
 	r.ID, to = s.expectAnswer()
 	if err := s.queue.Push(ctx, r.Encode()); err != nil {
 		s.forgetRequest(r.ID)
-		return nil, fmt.Errorf("ask star %s: %w: %w", s.id, ErrUndecided, err)
+		return nil, fmt.Errorf("ask star %s: %w: %w", s.id, records.ErrUndecided, err)
 	}
 	return func() (serve.Answer, error) {
 		defer s.forgetRequest(r.ID)
@@ -213,14 +214,14 @@ func (s *Star) awaitAnswer(ctx context.Context, to <-chan serve.Answer) (serve.A
 	case a := <-to:
 		return a, nil
 	case <-ctx.Done():
-		return serve.Answer{}, fmt.Errorf("await star %s's answer: %w: %w", s.id, ErrUndecided, context.Cause(ctx))
+		return serve.Answer{}, fmt.Errorf("await star %s's answer: %w: %w", s.id, records.ErrUndecided, context.Cause(ctx))
 	case <-s.ctx.Done():
 		select {
 		case a := <-to: // it came with the star's end
 			return a, nil
 		default:
 		}
-		return serve.Answer{}, fmt.Errorf("await star %s's answer: %w: %w", s.id, ErrUndecided, context.Cause(s.ctx))
+		return serve.Answer{}, fmt.Errorf("await star %s's answer: %w: %w", s.id, records.ErrUndecided, context.Cause(s.ctx))
 	}
 }
 
@@ -231,7 +232,7 @@ func (s *Star) awaitAnswer(ctx context.Context, to <-chan serve.Answer) (serve.A
 func (s *Star) Open(ctx context.Context, stream uint64) (next uint64, err error) {
 	for {
 		next, err := s.TryOpen(ctx, stream)
-		if r := Reason(err); r != serve.Held && r != serve.Undecided && r != serve.Busy {
+		if r := records.Reason(err); r != serve.Held && r != serve.Undecided && r != serve.Busy {
 			return next, err
 		}
 		select {
@@ -273,11 +274,11 @@ func (s *Star) Leave(stream uint64) {
 
 // Appender begins a session of appends to a stream. Like Session's reads it takes records as they are
 // stored, and so must not be used for an encrypted stream: package streams encrypts and decrypts.
-func (s *Star) Appender(stream uint64) *Appender { return s.batch.Appender(stream) }
+func (s *Star) Appender(stream uint64) *ingest.Appender { return s.batch.Appender(stream) }
 
 // Append appends one batch to a stream that the star has open. It blocks while too much is on
 // its way.
-func (s *Star) Append(ctx context.Context, stream uint64, b Batch) (*Pending, error) {
+func (s *Star) Append(ctx context.Context, stream uint64, b ingest.Batch) (*ingest.Pending, error) {
 	return s.Appender(stream).Add(ctx, b)
 }
 
@@ -291,7 +292,7 @@ func (s *Star) Tail(ctx context.Context, stream uint64) (serve.Tail, error) {
 	defer s.tails.End(id)
 	a, err := s.awaitAnswer(ctx, answer)
 	if err == nil && a.Outcome != serve.Tailed {
-		err = ReasonError(a.Reason)
+		err = records.ReasonError(a.Reason)
 	}
 	if err != nil {
 		return serve.Tail{}, fmt.Errorf("ask star %s where stream %d ends: %w", s.id, stream, err)
@@ -336,7 +337,7 @@ func (s *Star) Close(ctx context.Context) error {
 	s.refuseRequests(ctx)
 	a, err := s.sendRequest(ctx, serve.Request{Verb: serve.VerbClose})
 	if err == nil && a.Outcome != serve.Closed {
-		err = ReasonError(a.Reason)
+		err = records.ReasonError(a.Reason)
 	}
 	if err != nil {
 		s.Kill()

@@ -12,13 +12,17 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
+	"nova/prod/admin/verify"
 	"nova/prod/meta"
+	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 )
 
 func cluster(t *testing.T) *Cluster {
 	t.Helper()
-	c, _ := clusterOn(t, DefaultDials())
+	c, _ := clusterOn(t, shipped.Dials())
 	return c
 }
 
@@ -35,7 +39,7 @@ func configOf(t *testing.T, s *memstores.Stores) Config {
 }
 
 // emptyMetastore returns that of a cluster that does not exist yet.
-func emptyMetastore(t *testing.T) meta.Database { return memstores.Start(t, DefaultDials()).Meta }
+func emptyMetastore(t *testing.T) meta.Database { return memstores.Start(t, shipped.Dials()).Meta }
 
 // eventually looks once a second, for two hours.
 func eventually(t *testing.T, what string, holds func() bool) {
@@ -76,7 +80,7 @@ func testAStarTakesRecordsIn(t *testing.T) {
 	c := cluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	s, err := c.NewSession(nil)
+	s, err := NewSession(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,14 +88,14 @@ func testAStarTakesRecordsIn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	star, err := c.StartStar(StarConfig{ID: "s1"})
+	star, err := StartStar(c, StarConfig{ID: "s1"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if next, err := star.Open(ctx, id); err != nil || next != 0 {
 		t.Fatalf("open: next %d, %v", next, err)
 	}
-	var last *Pending
+	var last *ingest.Pending
 	for i := range 1000 {
 		if last, err = star.Append(ctx, id, Bodies(fmt.Appendf(nil, "record %d", i))); err != nil {
 			t.Fatal(err)
@@ -107,7 +111,7 @@ func testAStarTakesRecordsIn(t *testing.T) {
 	if err != nil || in.End != 1000 {
 		t.Fatalf("absorbed to %d, %v", in.End, err)
 	}
-	v, err := c.Verify(ctx, VerifyOptions{Again: 10 * time.Millisecond})
+	v, err := Verify(ctx, c, verify.Options{Again: 10 * time.Millisecond})
 	if err != nil || !v.OK {
 		t.Fatalf("verify: %+v, %v", v, err)
 	}
@@ -123,15 +127,15 @@ func testRecordsComeBackInOrder(t *testing.T) {
 	c := cluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	s, err := c.NewSession(nil)
+	s, err := NewSession(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	star, err := c.StartStar(StarConfig{ID: "s1", Batch: BatchLimits{Slot: 64 << 10}})
+	star, err := StartStar(c, StarConfig{ID: "s1", Batch: ingest.BatchLimits{Slot: 64 << 10}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	const streams, records = 3, 5000
+	const streams, theRecords = 3, 5000
 	var ids [streams]uint64
 	var wg sync.WaitGroup
 	for k := range streams {
@@ -144,7 +148,7 @@ func testRecordsComeBackInOrder(t *testing.T) {
 				return
 			}
 			a := star.Appender(ids[k])
-			for i := 0; i < records; i += 10 {
+			for i := 0; i < theRecords; i += 10 {
 				var bodies [][]byte
 				for n := range 10 {
 					bodies = append(bodies, fmt.Appendf(nil, "%d of %d", i+n, k))
@@ -159,7 +163,7 @@ func testRecordsComeBackInOrder(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			if a, err := last.Wait(ctx); err != nil || a.End.SeqNum != records+1 {
+			if a, err := last.Wait(ctx); err != nil || a.End.SeqNum != theRecords+1 {
 				t.Errorf("acknowledged %+v: %v", a, err)
 			}
 		})
@@ -170,19 +174,19 @@ func testRecordsComeBackInOrder(t *testing.T) {
 	}
 	for k := range streams {
 		want := uint64(100)
-		next, err := s.Read(ctx, ids[k], want, 0, func(r *Record) error {
-			if text := fmt.Sprintf("%d of %d", want, k); r.SeqNum != want || r.Timestamp < uint64(WallClock()-60_000) || want < records && string(r.Body) != text {
+		next, err := s.Read(ctx, ids[k], want, 0, func(r *records.Record) error {
+			if text := fmt.Sprintf("%d of %d", want, k); r.SeqNum != want || r.Timestamp < uint64(WallClock()-60_000) || want < theRecords && string(r.Body) != text {
 				return fmt.Errorf("record %d at %d: %.40q, want %d: %q", r.SeqNum, r.Timestamp, r.Body, want, text)
 			}
 			want++
 			return nil
 		})
-		if err != nil || next != records+1 || want != next {
-			t.Errorf("stream %d: read to %d of %d: %v", k, next, records+1, err)
+		if err != nil || next != theRecords+1 || want != next {
+			t.Errorf("stream %d: read to %d of %d: %v", k, next, theRecords+1, err)
 		}
 	}
 	n := 0
-	if next, err := s.Read(ctx, ids[0], 7, 5, func(*Record) error { n++; return nil }); err != nil || next != 12 || n != 5 {
+	if next, err := s.Read(ctx, ids[0], 7, 5, func(*records.Record) error { n++; return nil }); err != nil || next != 12 || n != 5 {
 		t.Errorf("a bounded read: %d records, to %d, %v", n, next, err)
 	}
 	if _, err := s.Trim(ctx, ids[0], 50); err != nil {
@@ -196,19 +200,19 @@ func testRecordsComeBackInOrder(t *testing.T) {
 	}); err != nil || !armed {
 		t.Errorf("the trim has armed no marker: %v", err)
 	}
-	if _, err := s.Read(ctx, ids[0], 7, 5, func(*Record) error { return nil }); Reason(err) != serve.Trimmed {
+	if _, err := s.Read(ctx, ids[0], 7, 5, func(*records.Record) error { return nil }); records.Reason(err) != serve.Trimmed {
 		t.Errorf("a read below the watermark: %v", err)
 	}
-	if _, err := s.Trim(ctx, ids[0], records+2); Reason(err) != serve.BeyondEnd {
+	if _, err := s.Trim(ctx, ids[0], theRecords+2); records.Reason(err) != serve.BeyondEnd {
 		t.Errorf("a trim beyond the end: %v", err)
 	}
 	if err := s.Delete(ctx, ids[0]); err != nil {
 		t.Error(err)
 	}
-	if _, err := s.Read(ctx, ids[0], 70, 5, func(*Record) error { return nil }); Reason(err) != serve.Deleted {
+	if _, err := s.Read(ctx, ids[0], 70, 5, func(*records.Record) error { return nil }); records.Reason(err) != serve.Deleted {
 		t.Errorf("a read of a deleted stream: %v", err)
 	}
-	if v, err := c.Verify(ctx, VerifyOptions{Again: 10 * time.Millisecond}); err != nil || !v.OK {
+	if v, err := Verify(ctx, c, verify.Options{Again: 10 * time.Millisecond}); err != nil || !v.OK {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
 }

@@ -154,7 +154,7 @@ func (c *Buckets) admitStore(ctx context.Context, s *store.Store) error {
 	defer cancel()
 	if err := s.BelongsTo(asking, c.identity.Cluster); isUnfit(err) {
 		return strayedError(asking, s, err)
-	} else if err != nil || c.looks {
+	} else if err != nil || c.readOnly {
 		return err
 	}
 	needsProbe, unchecked := c.checkMove(ctx, s) // Its time grows with a copy.
@@ -269,10 +269,10 @@ func (c *Buckets) storeNames() []core.Store {
 
 // StoreLatency is how long the stores usually take for a request; 0: not known.
 func (s *Session) StoreLatency() time.Duration {
-	return s.c.s3.Latency()
+	return s.Cluster.s3.Latency()
 }
 
 // UnloadedStoreLatency is StoreLatency without what the process's own load adds.
 func (s *Session) UnloadedStoreLatency() time.Duration {
-	return s.c.s3.UnloadedLatency()
+	return s.Cluster.s3.UnloadedLatency()
 }

@@ -55,7 +55,7 @@ func testStragglersAreRemoved(t *testing.T) {
 		await(core.Create(core.Obj{Store: store, Key: key}, core.LiteralBody("bytes"), WallClock()+300_000), present)
 	}
 
-	auditor, err := c.StartAuditor(AuditorConfig{ID: "a"})
+	auditor, err := StartAuditor(c, AuditorConfig{ID: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}

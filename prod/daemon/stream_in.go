@@ -15,7 +15,7 @@ var streamID = regexp.MustCompile(`\b(?:stream|ref|trim|writer|data/[^/\s]+)/([0
 
 // StreamIn returns basin/name of the first stream whose id is in a key of a text. It returns "" if there
 // is none, or its descriptor cannot be read.
-func (c *Metadata) StreamIn(ctx context.Context, text string) (name string) {
+func StreamIn(ctx context.Context, c *Metadata, text string) (name string) {
 	m := streamID.FindStringSubmatch(text)
 	if m == nil {
 		return ""

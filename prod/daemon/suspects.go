@@ -9,6 +9,7 @@ import (
 	"nova/core/duty"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/prod/star/records"
 )
 
 const (
@@ -48,7 +49,7 @@ func (s *suspects) admit(name string, pause time.Duration) bool {
 
 // suspectRecord has a record checked whose read has failed with err.
 func (s *Session) suspectRecord(id, record uint64, err error) {
-	if r := Reason(err); r == serve.Missing || r == serve.Damaged {
+	if r := records.Reason(err); r == serve.Missing || r == serve.Damaged {
 		var m duty.RecordCheck
 		s.followUp(keys.DamagedRecords(id, record), keys.DamagedRecordsRange, func(t core.Turn) core.Verdict {
 			return m.Step(t, &s.host.env, duty.Suspect{Stream: id, Record: record})
@@ -59,7 +60,7 @@ func (s *Session) suspectRecord(id, record uint64, err error) {
 // suspectReplicas has a slot checked that a reader got from a later replica only.
 func (s *Session) suspectReplicas(replicas []core.Obj) {
 	var m duty.CopyCheck
-	stores := s.c.storesOf(replicas)
+	stores := s.Cluster.storesOf(replicas)
 	s.followUp(replicas[0].Key, keys.DamagedCopiesRange, func(t core.Turn) core.Verdict {
 		return m.Step(t, &s.host.env, replicas[0].Key, stores, false)
 	})
@@ -77,7 +78,7 @@ func (c *Base) storesOf(replicas []core.Obj) (stores []core.Store) {
 
 // followUp runs a check in the background, unless the rows that it may add to are too many.
 func (s *Session) followUp(name string, rows func() (from, end string), check func(core.Turn) core.Verdict) {
-	if !s.suspects.admit(name, time.Duration(s.c.Dials.PollEvery)*time.Millisecond) {
+	if !s.suspects.admit(name, time.Duration(s.Cluster.Dials.PollEvery)*time.Millisecond) {
 		return
 	}
 	ctx, done, err := s.enter(context.Background())
@@ -88,10 +89,10 @@ func (s *Session) followUp(name string, rows func() (from, end string), check fu
 		defer done()
 		s.suspects.checking <- struct{}{}
 		defer func() { <-s.suspects.checking }()
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(s.c.Dials.JobDeadline)*time.Millisecond)
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(s.Cluster.Dials.JobDeadline)*time.Millisecond)
 		defer cancel()
 		from, end := rows()
-		if n, err := s.c.Count(ctx, from, end); err == nil && n < mostDamageRows {
+		if n, err := s.Cluster.Count(ctx, from, end); err == nil && n < mostDamageRows {
 			_ = s.host.Run(ctx, func(t core.Turn) bool { return check(t) != core.Working }) // The next reader reports it again.
 		}
 	}()

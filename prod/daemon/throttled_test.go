@@ -14,6 +14,7 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
 )
@@ -33,7 +34,7 @@ func testAppendsDoNotWaitForAThrottledAuditor(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stores, limit := memstores.Start(t, DefaultDials()), rate.NewLimiter(100, 100)
+	stores, limit := memstores.Start(t, shipped.Dials()), rate.NewLimiter(100, 100)
 	var served, refused atomic.Int64
 	cfg := configOf(t, stores)
 	cfg.S3.URL, _ = stores.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -46,15 +47,15 @@ func testAppendsDoNotWaitForAThrottledAuditor(t *testing.T) {
 		stores.S3Handler.ServeHTTP(w, r)
 	}))
 	c, ctx := opened(t, cfg), t.Context()
-	session, err := c.NewSession(nil)
+	session, err := NewSession(c, nil)
 	check(err)
 	defer func() { check(session.Close(ctx)) }()
 	id, err := session.Create(ctx, serve.Spec{Bucket: "b", Name: "n"})
 	check(err)
-	auditor, err := c.StartAuditor(AuditorConfig{ID: "a"})
+	auditor, err := StartAuditor(c, AuditorConfig{ID: "a"})
 	check(err)
 	defer func() { check(auditor.Close(ctx)) }()
-	star, err := c.StartStar(StarConfig{ID: "s"})
+	star, err := StartStar(c, StarConfig{ID: "s"})
 	check(err)
 	defer func() { check(star.Close(ctx)) }()
 	_, err = star.Open(ctx, id)

@@ -11,6 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
 )
@@ -19,7 +20,7 @@ import (
 func TestAStoreWithoutConditionsIsRefusedAtTheStart(t *testing.T) {
 	for _, ignores := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			_, stores := clusterOn(t, DefaultDials())
+			_, stores := clusterOn(t, shipped.Dials())
 			stores.AllowDamage() // The probe overwrites its object.
 			config := configOf(t, stores)
 			config.Unprobed = false
@@ -49,7 +50,7 @@ func TestRefusedDeletesShowInTheMetrics(t *testing.T) {
 }
 
 func testRefusedDeletesShowInTheMetrics(t *testing.T) {
-	stores := memstores.Start(t, memstores.ForLongWaits(DefaultDials()))
+	stores := memstores.Start(t, memstores.ForLongWaits(shipped.Dials()))
 	stores.AllowDamage() // The object is written without an intent.
 	var allowed atomic.Bool
 	config := configOf(t, stores)
@@ -60,7 +61,7 @@ func testRefusedDeletesShowInTheMetrics(t *testing.T) {
 		}
 		stores.S3Handler.ServeHTTP(w, r)
 	}))
-	c, tally := opened(t, config), &Tally{}
+	c, tally := opened(t, config), &Counters{}
 	writer, err := c.HelperHost("writer", c.Log, c.objects)
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +77,7 @@ func testRefusedDeletesShowInTheMetrics(t *testing.T) {
 			t.Fatalf("%s: %s", &op, r.Outcome)
 		}
 	}
-	auditor, err := c.StartAuditor(AuditorConfig{ID: "a", Tally: tally})
+	auditor, err := StartAuditor(c, AuditorConfig{ID: "a", Counters: tally})
 	if err != nil {
 		t.Fatal(err)
 	}

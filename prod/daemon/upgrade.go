@@ -13,6 +13,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/retry"
+	"nova/prod/gate"
 	"nova/prod/store"
 )
 
@@ -58,7 +59,7 @@ func Upgrade(ctx context.Context, c Config, o UpgradeOptions) (err error) {
 		return err
 	}
 	defer u.Close()
-	if u.session, err = u.NewSession(nil); err != nil {
+	if u.session, err = NewSession(u.Cluster, nil); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, u.session.Close(ctx)) }()
@@ -84,7 +85,7 @@ func Upgrade(ctx context.Context, c Config, o UpgradeOptions) (err error) {
 func (u *upgrade) run(ctx context.Context) error {
 	ctx, cancel := u.session.UntilReconnection(ctx)
 	defer cancel()
-	checkStopped := func(ctx context.Context) error { return AwaitStopped(ctx, u.meta, &u.Dials) }
+	checkStopped := func(ctx context.Context) error { return AwaitStopped(ctx, u.Meta, &u.Dials) }
 	for _, step := range []struct {
 		name    string
 		applies bool
@@ -115,7 +116,7 @@ func (u *upgrade) run(ctx context.Context) error {
 func (u *upgrade) checkStores(ctx context.Context) error {
 	var failed error
 	for _, bucket := range u.buckets {
-		failed = errors.Join(failed, bucket.BelongsTo(ctx, u.identity.Cluster))
+		failed = errors.Join(failed, bucket.BelongsTo(ctx, u.Identity().Cluster))
 	}
 	if failed != nil {
 		return failed
@@ -126,7 +127,7 @@ func (u *upgrade) checkStores(ctx context.Context) error {
 // switchRows is the step that cannot be undone: no older release starts after it. It does not pass the gate, whose
 // term an older release would call a foreign row if the switch then failed.
 func (u *upgrade) switchRows(ctx context.Context) error {
-	meta, err := u.meta.Session(u.Dials.SessionTTL, u.Log) // It takes no lease.
+	meta, err := u.Meta.Session(u.Dials.SessionTTL, u.Log) // It takes no lease.
 	if err != nil {
 		return err
 	}
@@ -152,9 +153,9 @@ func (u *upgrade) setFormat(ctx context.Context, to format.Upgrade, commit func(
 		switch {
 		case err != nil || m.Upgrade == to || m.IsCurrent():
 			return err
-		case m.ID != u.identity.ID:
-			return ErrReplaced
-		case len(m.Stores) != len(u.identity.Stores):
+		case m.ID != u.Identity().ID:
+			return gate.ErrReplaced
+		case len(m.Stores) != len(u.Identity().Stores):
 			return errors.New("a bucket was added to the cluster meanwhile")
 		}
 		m.Upgrade = to
@@ -169,7 +170,7 @@ func (u *upgrade) setFormat(ctx context.Context, to format.Upgrade, commit func(
 // markBuckets keeps older releases out even on a snapshot of the metastore from before the switch.
 func (u *upgrade) markBuckets(ctx context.Context) error {
 	for _, bucket := range u.buckets {
-		if err := bucket.MarkFormat(ctx, u.identity.Cluster, format.Newest()); err != nil {
+		if err := bucket.MarkFormat(ctx, u.Identity().Cluster, format.Newest()); err != nil {
 			return err
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // cluster is closed. Only the first call starts that. The result is nil if the process does not report.
 func (c *Cluster) ReportUsage() *usage.Monitor {
 	c.usageOnce.Do(func() {
-		if c.looks {
+		if c.readOnly {
 			return
 		}
 		session, err := c.checked.Session(c.Dials.SessionTTL, slog.New(slog.DiscardHandler))
@@ -21,7 +21,7 @@ func (c *Cluster) ReportUsage() *usage.Monitor {
 			c.Log.Warn("this process does not report its usage", "err", err)
 			return
 		}
-		c.usage = &usage.Monitor{Meta: c.meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Observed, Requests: c.s3.Requests, Stores: c.s3, CountsRows: c.Auditing.Any}
+		c.usage = &usage.Monitor{Meta: c.Meta, Peers: &c.peers, Files: &c.files, Basins: c.BasinUsage(), Space: c.pressure.Observed, Requests: c.s3.Requests, Stores: c.s3, CountsRows: c.Auditing.Any}
 		c.usage.Reader, c.usage.BackupOvertaken = c, c.Auditing.backupOvertaken.Load
 		c.usage.Versioned, c.usage.MetastoreDisk = c.versionedStores, c.pressure.MetastoreDisk
 		c.usage.MostWaitingRows = c.pressure.MostWaitingRows
@@ -42,7 +42,7 @@ func (c *Cluster) ReportUsage() *usage.Monitor {
 func (c *Cluster) BasinUsage() *usage.Basins {
 	c.basinOnce.Do(func() {
 		measure := usage.Measurer(c)
-		c.basins = &usage.Basins{Etcd: c.meta, Storage: usage.Storage{Life: c.life, Measure: measure}}
+		c.basins = &usage.Basins{Etcd: c.Meta, Storage: usage.Storage{Life: c.life, Measure: measure}}
 	})
 	return c.basins
 }

@@ -41,7 +41,7 @@ func TestVerifyResumes(t *testing.T) {
 	stopped := errors.New("stopped")
 	for stopAt := 1; stopAt < streams; stopAt++ {
 		var saved []byte
-		passed, position := 0, &VerifyPosition{}
+		passed, position := 0, &verify.Position{}
 		position.Advanced = func() (err error) {
 			if passed++; passed == stopAt {
 				saved, err = json.Marshal(position)
@@ -50,14 +50,14 @@ func TestVerifyResumes(t *testing.T) {
 			return nil
 		}
 		check, requests := v.counted()
-		if _, err := check.Verify(t.Context(), VerifyOptions{Quick: true, Position: position}); !errors.Is(err, stopped) {
+		if _, err := check.Verify(t.Context(), verify.Options{Quick: true, Position: position}); !errors.Is(err, stopped) {
 			t.Fatal(err)
 		}
-		position = &VerifyPosition{}
+		position = &verify.Position{}
 		if err := json.Unmarshal(saved, position); err != nil {
 			t.Fatal(err)
 		}
-		got, err := check.Verify(t.Context(), VerifyOptions{Quick: true, Position: position, Again: time.Nanosecond})
+		got, err := check.Verify(t.Context(), verify.Options{Quick: true, Position: position, Again: time.Nanosecond})
 		if err != nil || len(got.Breaches) != 1 || got.Breaches[0].Law != law.Bytes {
 			t.Fatalf("stopped after %d parts: %+v, %v", stopAt, got, err)
 		}
@@ -71,7 +71,7 @@ func TestVerifyResumes(t *testing.T) {
 func TestVerifyKeepsItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		check, requests := newVast(8).counted()
-		got, err := check.Verify(t.Context(), VerifyOptions{Quick: true, BytesPerSecond: 1 << 20})
+		got, err := check.Verify(t.Context(), verify.Options{Quick: true, BytesPerSecond: 1 << 20})
 		if rate := float64(requests.Load()) / got.Seconds; err != nil || !got.OK || rate < 60 || rate > 66 {
 			t.Errorf("%.1f requests a second, and 1 MiB allows 64: %+v, %v", rate, got, err)
 		}
@@ -85,7 +85,7 @@ func TestVerifyListsSomeOfManyLeaks(t *testing.T) {
 	check, _ := v.counted()
 	var offered int64
 	check.Unwatched = func(objects []core.Obj) error { offered += int64(len(objects)); return nil }
-	got, err := check.Verify(t.Context(), VerifyOptions{Quick: true, Again: time.Nanosecond})
+	got, err := check.Verify(t.Context(), verify.Options{Quick: true, Again: time.Nanosecond})
 	if err != nil || got.OK || len(got.Breaches) != 10_000 || got.Unlisted != 100 || got.Unwatched != 10_100 || offered != got.Unwatched {
 		t.Errorf("%d are listed, %d unlisted, %d unwatched, %d offered: %v", len(got.Breaches), got.Unlisted, got.Unwatched, offered, err)
 	}

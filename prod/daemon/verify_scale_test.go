@@ -31,7 +31,7 @@ import (
 )
 
 // differ says how two verdicts differ, but for how long they took.
-func differ(a, b Verdict) string {
+func differ(a, b verify.Verdict) string {
 	a.Seconds, b.Seconds = 0, 0
 	return gocmp.Diff(a, b)
 }
@@ -278,9 +278,9 @@ func TestVerifyOfManyKeys(t *testing.T) {
 	tier.Computing(t)
 	v := newVast(2000)
 	c := v.cluster()
-	var got Verdict
+	var got verify.Verdict
 	var err error
-	heap, _ := mostMemory(func() { got, err = c.Verify(t.Context(), VerifyOptions{Quick: true}) })
+	heap, _ := mostMemory(func() { got, err = c.Verify(t.Context(), verify.Options{Quick: true}) })
 	if err != nil || !got.OK {
 		t.Fatalf("%+v, %v", got, err)
 	}
@@ -305,11 +305,11 @@ func TestVerifyPartByPart(t *testing.T) {
 		}
 		return slot(i)
 	}
-	var whole Verdict
+	var whole verify.Verdict
 	for _, batch := range []int64{1 << 40, 1, 100_000} {
 		parts := v.cluster()
 		parts.Together = batch
-		got, err := parts.Verify(t.Context(), VerifyOptions{Again: time.Millisecond})
+		got, err := parts.Verify(t.Context(), verify.Options{Again: time.Millisecond})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -337,9 +337,9 @@ func BenchmarkVerifyFiveMillion(b *testing.B) {
 	v := newVast(50_000)
 	c := v.cluster()
 	for b.Loop() {
-		var got Verdict
+		var got verify.Verdict
 		var err error
-		heap, held := mostMemory(func() { got, err = c.Verify(b.Context(), VerifyOptions{Quick: true}) })
+		heap, held := mostMemory(func() { got, err = c.Verify(b.Context(), verify.Options{Quick: true}) })
 		if err = cmp.Or(err, context.Cause(b.Context())); err != nil || !got.OK || got.Standing.Objects < 5_000_000 {
 			b.Fatalf("%+v, %v", got, err)
 		}

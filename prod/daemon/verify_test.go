@@ -11,8 +11,11 @@ import (
 	"nova/core"
 	"nova/core/law"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/verify"
+	"nova/prod/star/ingest"
 )
 
 // fillStream makes a stream of n records that are absorbed.
@@ -65,14 +68,14 @@ func replace(stores *memstores.Stores, o core.Obj, body string) {
 
 func TestVerifyFindsWhatIsBroken(t *testing.T) { synctest.Test(t, testVerifyFindsWhatIsBroken) }
 func testVerifyFindsWhatIsBroken(t *testing.T) {
-	c, stores := clusterOn(t, DefaultDials())
+	c, stores := clusterOn(t, shipped.Dials())
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	s, err := c.NewSession(nil)
+	s, err := NewSession(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	star, err := c.StartStar(StarConfig{ID: "s1"})
+	star, err := StartStar(c, StarConfig{ID: "s1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,29 +84,29 @@ func testVerifyFindsWhatIsBroken(t *testing.T) {
 	if err := star.Close(ctx); err != nil {
 		t.Fatal(err)
 	}
-	var verify func(VerifyOptions) Verdict
-	verify = func(o VerifyOptions) Verdict {
+	var theVerify func(verify.Options) verify.Verdict
+	theVerify = func(o verify.Options) verify.Verdict {
 		t.Helper()
 		o.Again = time.Millisecond
-		v, err := c.Verify(ctx, o)
+		v, err := Verify(ctx, c, o)
 		if err != nil {
 			t.Fatal(err)
 		}
-		parts := c.verifier()
+		parts := verifier(c)
 		parts.Together = 1
 		split, err := parts.Verify(ctx, o)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if split.Revision > v.Revision { // A flush of the change log has deleted its copies in between.
-			return verify(o)
+			return theVerify(o)
 		}
 		if d := differ(v, split); d != "" {
 			t.Errorf("as a whole (-), and part by part (+): %s", d)
 		}
 		return v
 	}
-	if v := verify(VerifyOptions{}); !v.OK || v.Standing.Objects != 2 || v.Standing.Streams != 2 || v.Summed == 0 || v.Looks != 1 {
+	if v := theVerify(verify.Options{}); !v.OK || v.Standing.Objects != 2 || v.Standing.Streams != 2 || v.Summed == 0 || v.Looks != 1 {
 		t.Fatalf("before anything is broken: %+v", v)
 	}
 
@@ -113,9 +116,9 @@ func testVerifyFindsWhatIsBroken(t *testing.T) {
 		t.Fatalf("slots: %v", slots)
 	}
 	slot, whole := slots[0], bodyOf(stores, slots[0])
-	breaks := func(what string, law law.Law, key string, o VerifyOptions) {
+	breaks := func(what string, law law.Law, key string, o verify.Options) {
 		t.Helper()
-		v := verify(o)
+		v := theVerify(o)
 		for _, b := range v.Breaches {
 			if b.Law == law && strings.Contains(b.Key, key) {
 				if v.OK || v.Looks != 3 {
@@ -128,27 +131,27 @@ func testVerifyFindsWhatIsBroken(t *testing.T) {
 	}
 
 	stores.Do(core.Delete(slot))
-	breaks("a slot that a ref names is gone", 2, "ref/", VerifyOptions{})
+	breaks("a slot that a ref names is gone", 2, "ref/", verify.Options{})
 	replace(stores, slot, strings.Replace(whole, "one 5", "one 6", 1))
-	breaks("a byte of a record is another", 2, "ref/", VerifyOptions{})
-	if v := verify(VerifyOptions{Quick: true}); !v.OK || v.Summed != 0 {
+	breaks("a byte of a record is another", 2, "ref/", verify.Options{})
+	if v := theVerify(verify.Options{Quick: true}); !v.OK || v.Summed != 0 {
 		t.Errorf("a quick look reads %d bytes: %+v", v.Summed, v)
 	}
 	replace(stores, slot, whole[:len(whole)-5])
-	breaks("a slot is cut short", 2, "ref/", VerifyOptions{Quick: true})
+	breaks("a slot is cut short", 2, "ref/", verify.Options{Quick: true})
 	replace(stores, slot, whole)
 
 	stray := core.Obj{Store: slot.Store, Key: "data/b/00000000000000ff/0000000000000001/0000000000000000@00000001-0000000000000001"}
 	replace(stores, stray, whole)
-	breaks("an object that nothing names", 1, stray.Key, VerifyOptions{})
+	breaks("an object that nothing names", 1, stray.Key, verify.Options{})
 	stores.Do(core.Delete(stray))
 	upload := stores.Do(core.CreateUpload(stray, WallClock()+1)).Val
-	breaks("an upload that nothing names", 1, stray.Key, VerifyOptions{})
+	breaks("an upload that nothing names", 1, stray.Key, verify.Options{})
 	stores.Do(core.Abort(stray, upload))
 	stores.Do(core.Txn(core.Put("ref/0000000000000001/zz", "not a row")))
-	breaks("a row that does not parse", 0, "ref/0000000000000001/zz", VerifyOptions{})
+	breaks("a row that does not parse", 0, "ref/0000000000000001/zz", verify.Options{})
 	stores.Do(core.Txn(core.Del("ref/0000000000000001/zz")))
-	if v := verify(VerifyOptions{}); !v.OK {
+	if v := theVerify(verify.Options{}); !v.OK {
 		t.Errorf("mended: %+v", v.Breaches)
 	}
 }
@@ -162,15 +165,15 @@ func testVerifyBesideWork(t *testing.T) {
 	c, _ := clusterOn(t, Local()) // Rewrites and teardowns begin within seconds.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	s, err := c.NewSession(nil)
+	s, err := NewSession(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	star, err := c.StartStar(StarConfig{ID: "s1", Batch: BatchLimits{Slot: 2 << 10, Linger: time.Millisecond}})
+	star, err := StartStar(c, StarConfig{ID: "s1", Batch: ingest.BatchLimits{Slot: 2 << 10, Linger: time.Millisecond}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	auditor, err := c.StartAuditor(AuditorConfig{ID: "a", Cache: 8 << 20})
+	auditor, err := StartAuditor(c, AuditorConfig{ID: "a", Cache: 8 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +193,7 @@ func testVerifyBesideWork(t *testing.T) {
 	}()
 	looks := 0
 	for ; time.Now().Before(stop); time.Sleep(20 * time.Millisecond) {
-		v, err := c.Verify(ctx, VerifyOptions{Again: 50 * time.Millisecond})
+		v, err := Verify(ctx, c, verify.Options{Again: 50 * time.Millisecond})
 		if err != nil || !v.OK {
 			t.Fatalf("verify: %+v, %v", v.Breaches, err)
 		}

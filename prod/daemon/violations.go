@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/prod/admin/verify"
 )
 
 // Violations is what the last Verify with VerifyOptions.Report has found.
@@ -25,8 +26,8 @@ const mostRecorded = 20
 // only while there are violations. Backups leave it out: it says nothing about a restored metastore.
 func violationsKey() string { return keys.Diary("verify.violations", 1) }
 
-// Violations reads the recorded violations.
-func (c *Metadata) Violations(ctx context.Context) (found Violations, err error) {
+// RecordedViolations reads the recorded violations.
+func RecordedViolations(ctx context.Context, c *Metadata) (found Violations, err error) {
 	row, err := c.row(ctx, violationsKey())
 	if err != nil || row.Rev == 0 {
 		return found, err
@@ -40,8 +41,8 @@ func (c *Metadata) Violations(ctx context.Context) (found Violations, err error)
 
 // recordViolations replaces the recorded violations by those of a check that began at a revision.
 // It does not clear what was recorded since then.
-func (c *Cluster) recordViolations(ctx context.Context, v *Verdict, began int64) error {
-	found, err := c.violationsOf(ctx, v)
+func recordViolations(ctx context.Context, c *Cluster, v *verify.Verdict, began int64) error {
+	found, err := violationsOf(ctx, c.Metadata, v)
 	if err != nil {
 		return err
 	}
@@ -65,7 +66,7 @@ func (c *Cluster) recordViolations(ctx context.Context, v *Verdict, began int64)
 		return err
 	}
 	defer h.endAsCrash() // It holds no lease.
-	for range verbTries {
+	for range commandTries {
 		if r := h.driver.Do(ctx, txn); r.Outcome == core.OK || r.Outcome == core.Conflict {
 			return nil
 		}
@@ -75,7 +76,7 @@ func (c *Cluster) recordViolations(ctx context.Context, v *Verdict, began int64)
 
 // violationsOf leaves out the missing bytes of streams that have rows of damage/records. Those have
 // their own alert, which ends as soon as the records are back or given up.
-func (c *Metadata) violationsOf(ctx context.Context, v *Verdict) (Violations, error) {
+func violationsOf(ctx context.Context, c *Metadata, v *verify.Verdict) (Violations, error) {
 	found := Violations{Count: v.Unlisted, Unwatched: v.Unwatched, Found: c.Now()}
 	damaged := map[uint64]int64{}
 	for _, b := range v.Breaches {

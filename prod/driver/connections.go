@@ -23,7 +23,7 @@ func FewFetches(ctx context.Context) context.Context {
 }
 
 // connect waits until a fetch into a sink may be sent.
-func (s *boundedStore) connect(ctx context.Context) (*budget.Loan, error) {
+func (s *boundedStore) connect(ctx context.Context) (*budget.Reservation, error) {
 	if ctx.Value(fewFetchesKey{}) != nil {
 		return s.sinkFetches.BorrowSmall(ctx, connectionSize)
 	}

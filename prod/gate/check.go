@@ -14,10 +14,14 @@ import (
 
 // Errors that end a process.
 var (
+	// ErrSuperseded says that a restore has begun a later generation.
 	ErrSuperseded = remedy.Restore.After("use the restored one, or finish that restore. If it is gone,").Errorf("%s", backup.Superseded)
-	ErrSetBack    = remedy.RestoreInPlace.Errorf("%s", backup.SetBack)
-	ErrForked     = remedy.Restore.After("use that one. If it is gone,").Errorf("%w: %s", ErrSetBack, backup.Forked)
-	ErrReplaced   = remedy.RestoreInPlace.Errorf("the metastore holds this cluster no more")
+	// ErrSetBack says that the metastore lacks something that was acted on.
+	ErrSetBack = remedy.RestoreInPlace.Errorf("%s", backup.SetBack)
+	// ErrForked is an ErrSetBack where a copy of the metastore, or a later state of it, has taken over.
+	ErrForked = remedy.Restore.After("use that one. If it is gone,").Errorf("%w: %s", ErrSetBack, backup.Forked)
+	// ErrReplaced says that the cluster has vanished from the metastore of a running process.
+	ErrReplaced = remedy.RestoreInPlace.Errorf("the metastore holds this cluster no more")
 )
 
 const (

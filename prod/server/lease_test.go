@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/prod/daemon"
 	"nova/prod/streams"
@@ -42,7 +43,7 @@ func withholdRenewals(t *testing.T, embedded bool) {
 			t.Fatal(err)
 		}
 	}
-	ctx, stores := t.Context(), memstores.Start(t, daemon.DefaultDials())
+	ctx, stores := t.Context(), memstores.Start(t, shipped.Dials())
 	withheld := &withheldRenewals{Faults: stores.Meta.Faults}
 	stores.Meta.Faults = withheld
 	config := daemon.Config{

@@ -147,8 +147,8 @@ func (p *Process) handOver(end func([]*daemon.Star)) {
 
 func (p *Process) startStars() error {
 	for _, cfg := range p.roles.Stars {
-		cfg.URL, cfg.Tally = p.url, p.Tally
-		star, err := p.cluster.StartStar(cfg)
+		cfg.URL, cfg.Counters = p.url, p.Counters
+		star, err := daemon.StartStar(p.cluster, cfg)
 		if err != nil {
 			return err
 		}
@@ -167,8 +167,8 @@ func (p *Process) startStars() error {
 
 func (p *Process) startAuditors() error {
 	for _, cfg := range p.roles.Auditors {
-		cfg.Tally = p.Tally
-		auditor, err := p.cluster.StartAuditor(cfg)
+		cfg.Counters = p.Counters
+		auditor, err := daemon.StartAuditor(p.cluster, cfg)
 		if err != nil {
 			return err
 		}

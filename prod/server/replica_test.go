@@ -12,6 +12,7 @@ import (
 	"nova/core/keys"
 	copies "nova/core/mirror"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/daemon"
@@ -49,7 +50,7 @@ func TestAReplicaThatLagsIsNoStaleCopy(t *testing.T) {
 		home := &memstores.Directory{Name: "home", Call: call, Objects: objects{}}
 		second := &memstores.Directory{Name: "second", Call: call, Objects: objects{}}
 		cloud := severalBuckets{namedCloud{memstores.Bucket{Of: home}, "s3"}, map[string]*memstores.Directory{"home": home, "second": second}}
-		ctx, dials := t.Context(), daemon.DefaultDials()
+		ctx, dials := t.Context(), shipped.Dials()
 		meta := memstores.Start(t, dials)
 		meta.AllowDamage() // Its judge does not see the objects.
 		config := daemon.Config{
@@ -63,7 +64,7 @@ func TestAReplicaThatLagsIsNoStaleCopy(t *testing.T) {
 			on, err := daemon.Open(ctx, config)
 			must(err)
 			defer on.Close()
-			session, err := on.NewSession(nil)
+			session, err := daemon.NewSession(on, nil)
 			must(err)
 			_, err = session.Create(ctx, serve.Spec{Bucket: "b", Name: stream})
 			must(errors.Join(err, session.Close(ctx)))

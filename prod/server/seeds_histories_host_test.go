@@ -18,11 +18,13 @@ import (
 	"nova/core/restore"
 	"nova/core/serve"
 	"nova/internal/retry"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/daemon"
 	"nova/prod/meta"
 	"nova/prod/mirror"
+	"nova/prod/star/records"
 	"nova/prod/store"
 	"nova/prod/store/provider"
 )
@@ -48,7 +50,7 @@ type history struct {
 }
 
 func newHistory(t *testing.T, c *steptest.Case) *history {
-	h := &history{Case: c, t: t, dials: daemon.DefaultDials(), end: func(bool) {}}
+	h := &history{Case: c, t: t, dials: shipped.Dials(), end: func(bool) {}}
 	c.Latency, h.dials.Shards = time.Millisecond, 1
 	return h
 }
@@ -264,9 +266,9 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error 
 	case p.on = <-opened:
 	}
 	p.Locked(func() { p.fault = "" })
-	star, err := p.on.StartStar(daemon.StarConfig{ID: "star"})
+	star, err := daemon.StartStar(p.on, daemon.StarConfig{ID: "star"})
 	p.must(err)
-	auditor, err := p.on.StartAuditor(daemon.AuditorConfig{ID: "auditor"})
+	auditor, err := daemon.StartAuditor(p.on, daemon.AuditorConfig{ID: "auditor"})
 	p.must(err)
 	p.star, p.end = star, func(killed bool) {
 		p.star, p.end = nil, func(bool) {}
@@ -293,7 +295,7 @@ func (h *history) readRecords() (bodies []string) {
 		}
 		_, err = h.star.Open(h.Context(), h.stream)
 		h.must(err)
-		_, err = session.Read(h.Context(), h.stream, 0, 0, func(r *daemon.Record) error {
+		_, err = session.Read(h.Context(), h.stream, 0, 0, func(r *records.Record) error {
 			bodies = append(bodies, string(r.Body))
 			return nil
 		})

@@ -21,7 +21,7 @@ import (
 // The steps of TestSeedsOfHistories that concern issued tokens and accepted losses.
 
 func (h *history) inSession(use func(*daemon.Session)) {
-	session, err := h.on.NewSession(nil)
+	session, err := daemon.NewSession(h.on, nil)
 	h.must(err)
 	defer func() { _ = session.Close(h.Context()) }() // It holds no lease.
 	use(session)

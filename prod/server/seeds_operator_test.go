@@ -20,13 +20,16 @@ import (
 	"nova/core/keys"
 	copies "nova/core/mirror"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/meta"
 	"nova/prod/meta/leases"
 	"nova/prod/mirror"
+	"nova/prod/star/records"
 	"nova/prod/store"
 )
 
@@ -85,7 +88,7 @@ type caseTB struct {
 func (t caseTB) Cleanup(f func()) { t.c.Cleanup(f) }
 
 func newOperatorSeed(t *testing.T, c *steptest.Case) *operatorSeed {
-	s := &operatorSeed{Case: c, tb: caseTB{t, c}, dials: daemon.DefaultDials(), home: objects{}, target: objects{}, end: func(bool) {}}
+	s := &operatorSeed{Case: c, tb: caseTB{t, c}, dials: shipped.Dials(), home: objects{}, target: objects{}, end: func(bool) {}}
 	c.Latency, s.dials.Shards, s.embedded = time.Millisecond, 1, steptest.Pick(c, "embedded", true, false)
 	s.emptyMetastore()
 	return s
@@ -176,9 +179,9 @@ func (s *operatorSeed) start(bucket objects, server Server) error {
 }
 
 func (s *operatorSeed) serve(ctx context.Context, on *daemon.Cluster, exit func(killed bool)) {
-	star, err := on.StartStar(daemon.StarConfig{ID: fmt.Sprint(s.decommissioned)})
+	star, err := daemon.StartStar(on, daemon.StarConfig{ID: fmt.Sprint(s.decommissioned)})
 	s.must(err)
-	auditor, err := on.StartAuditor(daemon.AuditorConfig{ID: "auditor"})
+	auditor, err := daemon.StartAuditor(on, daemon.AuditorConfig{ID: "auditor"})
 	s.must(err)
 	s.star, s.current, s.undecided = star, false, false
 	s.end = func(killed bool) {
@@ -191,7 +194,7 @@ func (s *operatorSeed) serve(ctx context.Context, on *daemon.Cluster, exit func(
 			s.must(errors.Join(star.Close(ctx), auditor.Close(ctx), on.LastBackup(ctx, lastBackupWithin)))
 		}
 	}
-	session, err := on.NewSession(nil)
+	session, err := daemon.NewSession(on, nil)
 	s.must(err)
 	defer func() { _ = session.Close(ctx) }() // It holds no lease.
 	if s.stream == 0 {
@@ -201,7 +204,7 @@ func (s *operatorSeed) serve(ctx context.Context, on *daemon.Cluster, exit func(
 	next, err := star.Open(ctx, s.stream)
 	s.must(err)
 	var read uint64
-	_, err = session.Read(ctx, s.stream, 0, 0, func(*daemon.Record) error { read++; return nil })
+	_, err = session.Read(ctx, s.stream, 0, 0, func(*records.Record) error { read++; return nil })
 	if err != nil || next != s.records || read != s.records {
 		s.Fatalf("a server must have all %d acknowledged records: its tail is %d, and it reads %d: %v", s.records, next, read, err)
 	}
@@ -315,7 +318,7 @@ func (s *operatorSeed) rehearse() {
 		s.append()
 		s.stop()
 	}
-	if err := s.start(s.target, Server{}); !errors.Is(err, mirror.ErrIncomplete) && !errors.Is(err, daemon.ErrForked) {
+	if err := s.start(s.target, Server{}); !errors.Is(err, mirror.ErrIncomplete) && !errors.Is(err, gate.ErrForked) {
 		s.Fatalf("the copy of a rehearsal must be refused: %v", err)
 	}
 	s.target, s.copied = objects{}, false
@@ -378,7 +381,7 @@ func (s *operatorSeed) openWithoutProgress(bucket objects) {
 // command runs an operator's command, in a process of its own.
 func (s *operatorSeed) command(looks bool, do func(context.Context, *daemon.Cluster) error) {
 	config := s.config(s.home, never)
-	config.Looks = looks
+	config.ReadOnly = looks
 	on, err := daemon.Open(s.Context(), config)
 	s.must(err)
 	defer on.Close()
@@ -388,8 +391,8 @@ func (s *operatorSeed) command(looks bool, do func(context.Context, *daemon.Clus
 func (s *operatorSeed) pause() {
 	s.ensureRunning()
 	s.command(true, func(ctx context.Context, on *daemon.Cluster) (err error) {
-		s.pausedUntil, err = on.PauseDuties(ctx, pauseLasts, "a seed", keys.Reap)
-		return errors.Join(err, on.CopyPauses(ctx))
+		s.pausedUntil, err = daemon.PauseDuties(ctx, on.Metadata, pauseLasts, "a seed", keys.Reap)
+		return errors.Join(err, daemon.CopyPauses(ctx, on))
 	})
 }
 
@@ -397,7 +400,7 @@ func (s *operatorSeed) resume() {
 	s.ensureRunning()
 	s.pausedUntil = 0
 	s.command(true, func(ctx context.Context, on *daemon.Cluster) error {
-		return errors.Join(on.ResumeDuties(ctx, keys.Reap), on.CopyPauses(ctx))
+		return errors.Join(daemon.ResumeDuties(ctx, on.Metadata, keys.Reap), daemon.CopyPauses(ctx, on))
 	})
 }
 
@@ -408,9 +411,9 @@ func (s *operatorSeed) decommission() {
 	for range 2 {
 		time.Sleep(time.Duration(s.dials.RequestLife) * time.Millisecond)
 		s.command(false, func(ctx context.Context, on *daemon.Cluster) error {
-			session, err := on.NewSession(nil)
+			session, err := daemon.NewSession(on, nil)
 			s.must(err)
-			_, _, err = session.Decommission(ctx, admin.Order{Star: fmt.Sprint(s.decommissioned)}, nil)
+			_, _, err = daemon.Decommission(ctx, session.Cluster, admin.Order{Star: fmt.Sprint(s.decommissioned)}, nil)
 			return errors.Join(err, session.Close(ctx))
 		})
 	}

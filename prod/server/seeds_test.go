@@ -21,6 +21,7 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/meta"
 	"nova/prod/s2"
 	"nova/prod/store"
@@ -109,7 +110,7 @@ func (s *startSeed) must(err error) {
 func newStartSeed(c *steptest.Case) *startSeed {
 	s, dials := &startSeed{Case: c, shared: steptest.Pick(c, "shared", false, true)}, daemon.Brisk()
 	c.Latency, dials.Shards = time.Millisecond, 1
-	s.outage = steptest.Pick(c, "outage lasts", 100*time.Millisecond, 4*daemon.AnswerEvery(&dials)+2*probeEvery)
+	s.outage = steptest.Pick(c, "outage lasts", 100*time.Millisecond, 4*gate.CheckEvery(&dials)+2*probeEvery)
 	s.Table, s.bucket = memstores.NewTable(&dials, s.call), &memstores.Directory{Name: "std", Call: s.call, Objects: map[string]string{}}
 	s.config = daemon.Config{
 		Meta: s, Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
@@ -120,7 +121,7 @@ func newStartSeed(c *steptest.Case) *startSeed {
 	s.must(err)
 	on, err := daemon.Open(ctx, s.config)
 	s.must(err)
-	session, err := on.NewSession(nil)
+	session, err := daemon.NewSession(on, nil)
 	s.must(err)
 	c.Locked(func() { goBack["rolled back"] = s.Snapshot() })
 	_, err = session.Create(ctx, serve.Spec{Bucket: "b", Name: "s"})
@@ -176,7 +177,7 @@ func (s *startSeed) connect(context.Context) (c Connection, err error) {
 
 func (s *startSeed) serve(ctx context.Context, on *daemon.Cluster) error {
 	s.endOutage()
-	session, err := on.NewSession(nil)
+	session, err := daemon.NewSession(on, nil)
 	s.must(err)
 	_, err = session.Lookup(ctx, "b", "s")
 	s.must(errors.Join(err, session.Close(ctx)))

@@ -12,6 +12,7 @@ import (
 	"nova/core/format"
 	"nova/internal/retry"
 	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/meta"
 	"nova/prod/s2"
 	"nova/prod/start"
@@ -146,7 +147,7 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 	clear(s.denied[:])
 	s.heardServing, s.heardLost, s.superseded = time.Time{}, time.Time{}, time.Time{}
 	if s.Options.AcceptLoss || !s.Shared { // Another server of a database may still have the flag.
-		on.NoteConsent(ctx, s.Options.AcceptLoss)
+		daemon.NoteConsent(ctx, on.Buckets, s.Options.AcceptLoss)
 	}
 	if s.Shared { // A standby that is promoted under running servers serves the cluster from then on.
 		on.OnEachConnection(a.Place.MarkPlace)
@@ -183,7 +184,7 @@ func classify(err error) start.Failure {
 	switch {
 	case errors.Is(err, ErrUnreachable), ofStore && fault.Unavailable():
 		return start.Unanswered
-	case changed, errors.Is(err, daemon.ErrReplaced), errors.Is(err, meta.ErrLockLost), errors.Is(err, errFailedRead), daemon.IsTransient(err),
+	case changed, errors.Is(err, gate.ErrReplaced), errors.Is(err, meta.ErrLockLost), errors.Is(err, errFailedRead), daemon.IsTransient(err),
 		s2.HasCode(err, s2.CodeUnavailable): // From an init file.
 		return start.Temporary
 	}
@@ -226,12 +227,12 @@ func metastoreBy(err error) (_ start.Metastore, shown bool) {
 	switch {
 	case errors.Is(err, daemon.ErrRestoring):
 		return start.Unfinished, true
-	case errors.Is(err, daemon.ErrSuperseded):
+	case errors.Is(err, gate.ErrSuperseded):
 		return start.Superseded, true
-	case errors.Is(err, daemon.ErrForked):
+	case errors.Is(err, gate.ErrForked):
 		return start.Forked, true
 	}
-	return start.SetBack, errors.Is(err, daemon.ErrSetBack)
+	return start.SetBack, errors.Is(err, gate.ErrSetBack)
 }
 
 // expects notes an answer, and returns start.Facts.Expected. The grace period, four minutes by default,
@@ -249,7 +250,7 @@ func (s *Server) expects(f start.Facts, d *core.Dials) bool {
 	case heard == start.Disconnected && s.heardLost.IsZero():
 		s.heardLost = time.Now()
 	}
-	grace := 8 * daemon.AnswerEvery(d)
+	grace := 8 * gate.CheckEvery(d)
 	return min(time.Since(s.heardServing), time.Since(s.heardLost)) < grace || !s.restored && time.Since(s.superseded) < grace
 }
 

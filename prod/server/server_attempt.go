@@ -12,6 +12,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/meta"
 	"nova/prod/start"
 )
@@ -55,7 +56,7 @@ func (a *attempt) prepareInTurn(outer context.Context) (d start.Decision, err er
 	default:
 		how := a.unlessRepeated(a.classify(ctx, err), err)
 		if how == start.Lasting && d.Action == start.Restore { // Meanwhile a server on another metastore can ask, and meet silence.
-			a.rest = 3 * daemon.AnswerEvery(&a.Dials)
+			a.rest = 3 * gate.CheckEvery(&a.Dials)
 		}
 		d = a.fail(how)
 	}

@@ -11,6 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/meta"
 	"nova/prod/roster"
 )
@@ -44,7 +45,7 @@ type progress struct {
 // start returns the context of an attempt. By default it may be stuck for a minute.
 func (w *watchdog) start(outer context.Context, c *daemon.Config) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(outer)
-	patience := 2 * daemon.AnswerEvery(&c.Dials)
+	patience := 2 * gate.CheckEvery(&c.Dials)
 	var watching sync.WaitGroup
 	_ = w.probe(ctx, c.Meta) // It learns the connection before any fact is read.
 	watching.Go(func() {

@@ -28,8 +28,8 @@ import (
 // also ends a process whose start has failed.
 type Process struct {
 	*daemon.Shutdown
-	Log   *slog.Logger
-	Tally *daemon.Tally
+	Log      *slog.Logger
+	Counters *daemon.Counters
 
 	failed   chan error
 	broken   atomic.Bool // A part has failed.
@@ -54,7 +54,7 @@ type Process struct {
 
 // New returns a process without parts.
 func New(log *slog.Logger) *Process {
-	return &Process{Shutdown: daemon.NewShutdown(log), Log: log, Tally: &daemon.Tally{}, failed: make(chan error, 1)}
+	return &Process{Shutdown: daemon.NewShutdown(log), Log: log, Counters: &daemon.Counters{}, failed: make(chan error, 1)}
 }
 
 // Fail ends Wait with an error, unless another has come first.
@@ -126,7 +126,7 @@ func (p *Process) Start(ctx context.Context, on *daemon.Cluster, r Roles) (url s
 		r.API.Stars = api.StarTransport(nil)
 	}
 	p.cluster, p.roles = on, r
-	if p.roster, err = daemon.NewRoster(on, p.Tally, r.name(), r.API.Stars); err != nil {
+	if p.roster, err = daemon.NewRoster(on, p.Counters, r.name(), r.API.Stars); err != nil {
 		return "", err
 	}
 	if len(r.Stars) == 0 {
@@ -153,7 +153,7 @@ func (p *Process) join(ctx context.Context) {
 const basinsWithin = 3 * time.Second
 
 func (p *Process) startServer(ctx context.Context, on *daemon.Cluster, r Roles) (err error) {
-	p.Session, err = on.NewSession(p.Tally)
+	p.Session, err = daemon.NewSession(on, p.Counters)
 	if err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func (p *Process) startServer(ctx context.Context, on *daemon.Cluster, r Roles) 
 func (p *Process) serveAPI(on *daemon.Cluster, service api.Service, r Roles, open <-chan struct{}) (url string, err error) {
 	config := r.API
 	config.Service, config.Ending, config.Log = service, p.Begun(), p.Log
-	config.Usage, config.Headers = on.BasinUsage(), p.Tally
+	config.Usage, config.Headers = on.BasinUsage(), p.Counters
 	config.Memory = api.Memory{
 		Requests: on.Memory.Requests, Bodies: on.Memory.Bodies, Answers: on.Memory.Answers, Sessions: on.Memory.Sessions,
 		ForwardedRequests: on.Memory.ForwardedRequests, ForwardedBodies: on.Memory.ForwardedBodies,
@@ -199,7 +199,7 @@ func (p *Process) serveAPI(on *daemon.Cluster, service api.Service, r Roles, ope
 	}
 	config.Roster, p.tokens = p.roster, config.Tokens
 	mux := p.newMux(on, forClients)
-	handler := p.Tally.Serve(api.New(config))
+	handler := p.Counters.Serve(api.New(config))
 	left := newQuotas(r.TenantLimits.StoredBytes)
 	mux.HandleFunc("/", func(answer http.ResponseWriter, request *http.Request) {
 		p.requests.begun.Add(1)

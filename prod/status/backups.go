@@ -13,6 +13,8 @@ import (
 	"nova/core/keys"
 	"nova/core/restore"
 	"nova/internal/human"
+	"nova/internal/shipped"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 	"nova/prod/driver"
 	"nova/prod/pressure/erasure"
@@ -43,8 +45,8 @@ func (o *Overview) backups(ctx context.Context) (b Backups, all outlook, err err
 	if err != nil || len(o.stores) == 0 {
 		return b, all, err
 	}
-	options := driver.Options{Dials: daemon.DefaultDials(), Stores: map[core.Store]driver.ObjectStore{}, Log: slog.New(slog.DiscardHandler), Tries: 1}
-	if options.Meta, err = o.meta.Session(options.Dials.SessionTTL, options.Log); err != nil {
+	options := driver.Options{Dials: shipped.Dials(), Stores: map[core.Store]driver.ObjectStore{}, Log: slog.New(slog.DiscardHandler), Tries: 1}
+	if options.Meta, err = o.Meta.Session(options.Dials.SessionTTL, options.Log); err != nil {
 		return b, all, err
 	}
 	m, _, err := o.ReadMembership(ctx) // A console outlives a retirement.
@@ -83,7 +85,7 @@ func (o *Overview) backups(ctx context.Context) (b Backups, all outlook, err err
 }
 
 func (s *Status) judgeBackups(d *core.Dials) {
-	stale := max(staleBackups*cmp.Or(d.BackupEvery, daemon.DefaultBackupEvery), 60_000)
+	stale := max(staleBackups*cmp.Or(d.BackupEvery, core.DefaultBackupEvery), 60_000)
 	if s.Backups.Known && s.At-s.Backups.Newest > stale {
 		s.Reasons = append(s.Reasons, "backups of the metastore: "+s.backupLine()+". Garbage stays until there are new ones: "+
 			s.spell.Command("nova backup now")+" takes one, or says why it cannot")
@@ -94,7 +96,7 @@ func (s *Status) judgeBackups(d *core.Dials) {
 const failsFor = core.Ms(60_000)
 
 // judgeTasks reports the failing background tasks of the auditors that run.
-func (s *Status) judgeTasks(works []daemon.Work) {
+func (s *Status) judgeTasks(works []auditlog.Work) {
 	for _, w := range works {
 		runs := slices.ContainsFunc(s.Auditors, func(a Auditor) bool { return a.Name == w.Process })
 		if runs {

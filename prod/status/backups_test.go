@@ -10,6 +10,7 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 )
 
@@ -34,7 +35,7 @@ func testWhyAnObjectWaitsForABackup(t *testing.T) {
 		core.Put(keys.ChainTrim("star", 1), format.ChainTrim{Rewritten: 1, RewrittenAt: 1000}.Encode()))
 	for _, want := range []string{"garbage: it waits for a backup", "garbage: it waits for a backup", "garbage: it goes"} {
 		b.why(o, slot, want)
-		_, err := b.cluster.BackUp(b.ctx)
+		_, err := daemon.BackUp(b.ctx, b.cluster)
 		b.must(err)
 	}
 	b.put(core.Put(keys.ChainTrim("star", 1), format.ChainTrim{Rewritten: 1, RewrittenAt: format.DeletionBegun}.Encode()))
@@ -60,7 +61,7 @@ func testWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {
 				t.Errorf("after %d backups:\n%s", backups, text(&e))
 			}
 		}
-		_, err := b.cluster.BackUp(b.ctx)
+		_, err := daemon.BackUp(b.ctx, b.cluster)
 		b.must(err)
 	}
 }
@@ -101,7 +102,7 @@ func testWhyAnObjectIsLeftOverFromBeforeARestore(t *testing.T) {
 }
 
 func TestStatusReportsATaskThatKeepsFailing(t *testing.T) {
-	var works []daemon.Work
+	var works []auditlog.Work
 	if err := json.Unmarshal([]byte(`[
 		{"process":"ended","failures":[{"what":"old"}]},
 		{"process":"runs","failures":[{"what":"not pruned","why":"denied"},{"what":"new","since_ms":99000}]}]`), &works); err != nil {

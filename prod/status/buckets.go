@@ -8,6 +8,7 @@ import (
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/daemon"
 )
 
 // Bucket is a store, and what the cluster has in it.
@@ -24,7 +25,7 @@ const MostMisplaced = 1000
 
 // Buckets lists the cluster's buckets, the home first.
 func (o *Overview) Buckets(ctx context.Context) ([]Bucket, error) {
-	nodes, err := o.Nodes(ctx)
+	nodes, err := daemon.Nodes(ctx, o.Metadata)
 	if err != nil {
 		return nil, err
 	}

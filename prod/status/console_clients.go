@@ -85,7 +85,7 @@ func basinTableOf(stored usage.Stored, traffic map[string]s2.Traffic) (t basinTa
 func (p *Console) serveBasins(w http.ResponseWriter, r *http.Request) {
 	var t basinTable
 	err := p.ask(r.Context(), func(ctx context.Context, o *Overview) error {
-		reports, err := usage.Reports(ctx, o.meta)
+		reports, err := usage.Reports(ctx, o.Meta)
 		if err != nil {
 			return err
 		}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"nova/core/plan"
-	"nova/prod/daemon"
+	"nova/prod/auditlog"
 	"nova/prod/usage"
 )
 
@@ -82,7 +82,7 @@ func TestTheStatusNamesTheSettingAgainstTheCommonestCause(t *testing.T) {
 	} {
 		u := Usage{Rows: []RowUsage{{Kind: "spans", Rows: 7}}}
 		u.price(nil)
-		u.explainRewrites(daemon.Rewrites{Rounds: counted, Objects: 1_000_000}, &Config{})
+		u.explainRewrites(auditlog.Rewrites{Rounds: counted, Objects: 1_000_000}, &Config{})
 		if got := u.Rewrites.line(); got != want {
 			t.Errorf("the line is\n%s, want\n%s", got, want)
 		}

@@ -54,7 +54,7 @@ const mostDamageFacts = 10
 // there are any.
 func (o *Overview) tellDamage(ctx context.Context, e *Explanation, id uint64, wanted func(*daemon.MissingRange) bool) (found bool, err error) {
 	told := 0
-	err = o.DamageIn(ctx, id, func(m daemon.MissingRange) error {
+	err = daemon.DamageIn(ctx, o.Metadata, id, func(m daemon.MissingRange) error {
 		if !wanted(&m) {
 			return nil
 		}

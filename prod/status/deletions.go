@@ -9,14 +9,14 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/human"
-	"nova/prod/daemon"
+	"nova/prod/auditlog"
 )
 
 // Deletions is what the auditors deleted since a time, as far as their diaries reach.
 type Deletions struct {
-	Since  core.Ms            `json:"since_ms"`
-	Begins core.Ms            `json:"diaries_begin_ms"` // 0: the diaries are empty
-	All    []daemon.Deletions `json:"deletions"`        // the newest first
+	Since  core.Ms              `json:"since_ms"`
+	Begins core.Ms              `json:"diaries_begin_ms"` // 0: the diaries are empty
+	All    []auditlog.Deletions `json:"deletions"`        // the newest first
 }
 
 // Print writes the sum of each duty, and, if all is set, everything by name.
@@ -26,7 +26,7 @@ func (d *Deletions) Print(to io.Writer, all bool) error {
 	streams := map[bool]int{} // by whether a client is known to have deleted them
 	for i := range d.All {
 		e := &d.All[i]
-		if q, ok := daemon.ParseQueue(e.Duty); ok {
+		if q, ok := auditlog.ParseQueue(e.Duty); ok {
 			objects[q] += e.Objects
 			last[q] = max(last[q], e.At)
 		}

@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 )
 
@@ -60,7 +61,7 @@ var abouts = [keys.Queues]string{
 
 // duty reads what is due in a queue.
 func (o *Overview) duty(ctx context.Context, q keys.Queue) (Duty, error) {
-	b, err := o.Backlog(ctx, q)
+	b, err := daemon.BacklogOf(ctx, o.Metadata, q)
 	return Duty{Name: q.String(), About: abouts[q], Due: b.Due, Oldest: b.Oldest, Next: b.Next}, err
 }
 
@@ -68,7 +69,7 @@ func (o *Overview) duty(ctx context.Context, q keys.Queue) (Duty, error) {
 const worksFor = core.Ms(5 * 60_000)
 
 // follow judges how the duty fares, by the diaries of the auditors that live.
-func (d *Duty) follow(now core.Ms, works []daemon.Work, auditors []Auditor, pauses []daemon.Pause, dials *core.Dials) {
+func (d *Duty) follow(now core.Ms, works []auditlog.Work, auditors []Auditor, pauses []daemon.Pause, dials *core.Dials) {
 	perMs, done, failed := 0.0, int64(0), int64(0)
 	uncertain, grownFor := false, core.Ms(0)
 	for _, w := range works {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 )
 
@@ -20,7 +21,7 @@ func TestAGrowingBacklogIsNotPromisedToClear(t *testing.T) {
 		{`"behind":true`, false, false},
 		{`"grown":900,"grown_for_ms":180000`, false, true},
 	} {
-		var works []daemon.Work
+		var works []auditlog.Work
 		page := `[{"process":"a","duties":{"retention":{"lately":60,"lately_for_ms":60000,` + c.growth + `}}}]`
 		if err := json.Unmarshal([]byte(page), &works); err != nil {
 			t.Fatal(err)

@@ -62,7 +62,7 @@ func (o *Overview) readOutlook(ctx context.Context) (*outlook, error) {
 	if len(auditors) == 0 {
 		all.Stalls = append(all.Stalls, "no auditor runs, so nothing is deleted")
 	}
-	pauses, err := o.Pauses(ctx)
+	pauses, err := daemon.Pauses(ctx, o.Metadata)
 	return all.with(pauses, keys.Teardown.String(), keys.Denorm.String(), keys.TrimCheck.String(), keys.Reap.String()), err
 }
 

@@ -34,9 +34,9 @@ func TestAnErasureIsConfirmed(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t)
 			id, o := b.append("n", "personal data"), b.open()
-			a, err := b.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
+			a, err := daemon.StartAuditor(b.cluster, daemon.AuditorConfig{ID: "a"})
 			b.must(err)
-			s, err := b.cluster.NewSession(nil)
+			s, err := daemon.NewSession(b.cluster, nil)
 			b.must(err)
 			b.why(o, "b/n@0", "in object data/")
 			if holdFor > 0 {

@@ -7,16 +7,17 @@ import (
 
 	"nova/internal/human"
 	"nova/internal/remedy"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 )
 
 // Works reads how the duties of every auditor fare, and adds the name of its stream to each objection.
-func (o *Overview) Works(ctx context.Context) ([]daemon.Work, error) {
-	works, err := o.Metadata.Works(ctx)
+func (o *Overview) Works(ctx context.Context) ([]auditlog.Work, error) {
+	works, err := auditlog.Works(ctx, o.Meta)
 	for _, w := range works {
 		for i := range w.Objections.First {
 			x := &w.Objections.First[i]
-			if stream := o.StreamIn(ctx, x.Text); stream != "" {
+			if stream := daemon.StreamIn(ctx, o.Metadata, x.Text); stream != "" {
 				x.Text += ". The stream is " + stream
 			}
 		}
@@ -25,12 +26,12 @@ func (o *Overview) Works(ctx context.Context) ([]daemon.Work, error) {
 }
 
 // judgeObjections reports the jobs of a running auditor to which its guard keeps objecting.
-func (s *Status) judgeObjections(w *daemon.Work) {
+func (s *Status) judgeObjections(w *auditlog.Work) {
 	s.Reasons = append(s.Reasons, objectionsOf(w, s.spell)...)
 }
 
 // objectionsOf has a line for each kind of objection.
-func objectionsOf(w *daemon.Work, spell remedy.Speller) (lines []string) {
+func objectionsOf(w *auditlog.Work, spell remedy.Speller) (lines []string) {
 	all := &w.Objections
 	effect := "The mutation was sent, because of --guard=report: run " + spell.Command("nova verify")
 	if all.Refused {
@@ -58,7 +59,7 @@ func objectionsOf(w *daemon.Work, spell remedy.Speller) (lines []string) {
 // explanation announces.
 func (o *Overview) tellObjections(ctx context.Context, e *Explanation) error {
 	works, err := o.Works(ctx)
-	works = slices.DeleteFunc(works, func(w daemon.Work) bool { return w.Objections.Jobs == 0 })
+	works = slices.DeleteFunc(works, func(w auditlog.Work) bool { return w.Objections.Jobs == 0 })
 	if err != nil || len(works) == 0 {
 		return err
 	}

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"testing"
 
-	"nova/prod/daemon"
+	"nova/prod/auditlog"
 )
 
 func TestLikeObjectionsAreOneLine(t *testing.T) {
-	var w daemon.Work
+	var w auditlog.Work
 	const page = `{"process": "a", "objections": {"jobs": 9, "refused": true, "first": [{"text": "denorm of x: rule 3: why", "incident": "f", "alike": 6}]}}`
 	if err := json.Unmarshal([]byte(page), &w); err != nil {
 		t.Fatal(err)

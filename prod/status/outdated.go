@@ -8,11 +8,11 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/store"
 )
 
-// Outdated returns daemon.ErrSuperseded or daemon.ErrSetBack if a store shows that stars and auditors
+// Outdated returns gate.ErrSuperseded or gate.ErrSetBack if a store shows that stars and auditors
 // would refuse this etcd. What does not answer within seconds shows nothing.
 func (o *Overview) Outdated(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, storeWithin)
@@ -27,7 +27,7 @@ func (o *Overview) Outdated(ctx context.Context) error {
 	}
 	var finding error
 	for range o.stores {
-		if err := <-findings; err != nil && !errors.Is(finding, daemon.ErrSuperseded) {
+		if err := <-findings; err != nil && !errors.Is(finding, gate.ErrSuperseded) {
 			finding = err
 		}
 	}
@@ -39,7 +39,7 @@ func (o *Overview) outdatedBy(ctx context.Context, name core.Store, store *store
 	later, _ := store.Do(ctx, core.List(name, keys.GenerationsPrefix, keys.GenerationObject(generation), page), nil) // A failure lists nothing.
 	for _, item := range later.Items {
 		if _, err := keys.ParseGenerationObject(item.Key); err == nil {
-			return daemon.ErrSuperseded
+			return gate.ErrSuperseded
 		}
 	}
 	stamp, _, err := o.value(ctx, keys.StampKey)
@@ -56,12 +56,12 @@ func (o *Overview) outdatedBy(ctx context.Context, name core.Store, store *store
 	}
 	for _, item := range later.Items {
 		if of, taken, err := keys.ParseTermObject(item.Key); err == nil && of == generation && taken > term.Proposed {
-			return daemon.ErrForked
+			return gate.ErrForked
 		}
 	}
 	for _, item := range logged.Items {
 		if backup.Lacks(generation, stamp.Rev, term.Current, item.Key) {
-			return daemon.ErrSetBack
+			return gate.ErrSetBack
 		}
 	}
 	return nil

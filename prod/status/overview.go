@@ -54,7 +54,6 @@ var ErrNotWanted = errors.New("nobody wants to know")
 type Overview struct {
 	*daemon.Metadata
 	config   Config
-	meta     meta.Database
 	endpoint *store.Endpoint // nil: the stores are not reached
 	noStores error           // why
 	stores   map[core.Store]*store.Store
@@ -72,7 +71,7 @@ func Open(ctx context.Context, c Config) (*Overview, error) {
 		return nil, err
 	}
 	cl.Spell = c.Spell
-	o := &Overview{Metadata: cl, config: c, meta: meta, noStores: c.NoS3, stores: map[core.Store]*store.Store{}}
+	o := &Overview{Metadata: cl, config: c, noStores: c.NoS3, stores: map[core.Store]*store.Store{}}
 	if o.noStores != nil {
 		return o, nil
 	}

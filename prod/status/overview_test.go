@@ -12,7 +12,9 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 )
 
@@ -27,7 +29,7 @@ type bench struct {
 
 func newBench(t *testing.T) *bench {
 	t.Helper()
-	s := memstores.Start(t, memstores.ForLongWaits(daemon.DefaultDials()))
+	s := memstores.Start(t, memstores.ForLongWaits(shipped.Dials()))
 	b := &bench{t: t, stores: s, config: Config{S3: s.S3, Buckets: s.Buckets, Dials: s.Dials}}
 	b.config.Meta, b.config.IsPostgres = Connected(s.Meta), true
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)
@@ -80,11 +82,11 @@ func (b *bench) newest() (rev int64) {
 // append makes a stream and appends records to it, by a star that closes afterwards.
 func (b *bench) append(name string, records ...string) (id uint64) {
 	b.t.Helper()
-	s, err := b.cluster.NewSession(nil)
+	s, err := daemon.NewSession(b.cluster, nil)
 	b.must(err)
 	id, err = s.Create(b.ctx, serve.Spec{Bucket: "b", Name: name})
 	b.must(err)
-	star, err := b.cluster.StartStar(daemon.StarConfig{ID: "s1"})
+	star, err := daemon.StartStar(b.cluster, daemon.StarConfig{ID: "s1"})
 	b.must(err)
 	_, err = star.Open(b.ctx, id)
 	b.must(err)
@@ -151,14 +153,14 @@ func TestADutyThatStandsStill(t *testing.T) {
 	d := daemon.Local()
 	now, long := core.Ms(10_000_000), 2*d.JobDeadline
 	lives := []Auditor{{Name: "a-1"}}
-	work := func(process string, w daemon.DutyWork) []daemon.Work {
-		return []daemon.Work{{Process: process, At: now - 1000, Duties: map[string]daemon.DutyWork{"reap": w}}}
+	work := func(process string, w auditlog.DutyWork) []auditlog.Work {
+		return []auditlog.Work{{Process: process, At: now - 1000, Duties: map[string]auditlog.DutyWork{"reap": w}}}
 	}
-	busy := daemon.DutyWork{LastDone: now - 100, Lately: 60, LatelyMs: 60_000}
+	busy := auditlog.DutyWork{LastDone: now - 100, Lately: 60, LatelyMs: 60_000}
 	for _, c := range []struct {
 		name     string
 		duty     Duty
-		works    []daemon.Work
+		works    []auditlog.Work
 		auditors []Auditor
 		want     DutyState
 	}{
@@ -168,7 +170,7 @@ func TestADutyThatStandsStill(t *testing.T) {
 		{"nobody has done anything", Duty{Due: 1, Oldest: long + 1}, nil, lives, Still},
 		{"only a dead auditor has", Duty{Due: 1, Oldest: long + 1}, work("a-0", busy), lives, Still},
 		{"no auditor", Duty{Due: 1}, nil, nil, Still},
-		{"all that is tried fails", Duty{}, work("a-1", daemon.DutyWork{LatelyFailed: 3, LatelyMs: 60_000}), lives, Failing},
+		{"all that is tried fails", Duty{}, work("a-1", auditlog.DutyWork{LatelyFailed: 3, LatelyMs: 60_000}), lives, Failing},
 	} {
 		c.duty.Name = "reap"
 		c.duty.follow(now, c.works, c.auditors, nil, &d)
@@ -197,9 +199,9 @@ func testAPauseStopsAndEnds(t *testing.T) {
 	}
 	polls := time.Duration(b.config.Dials.PollEvery) * time.Millisecond
 	for _, end := range []string{"by itself", "by a word"} {
-		_, err := b.cluster.PauseDuties(b.ctx, time.Hour, "a drill", keys.Settle, keys.Teardown)
+		_, err := daemon.PauseDuties(b.ctx, b.cluster.Metadata, time.Hour, "a drill", keys.Settle, keys.Teardown)
 		b.must(err)
-		a, err := b.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"}) // It cannot have missed the pause.
+		a, err := daemon.StartAuditor(b.cluster, daemon.AuditorConfig{ID: "a"}) // It cannot have missed the pause.
 		b.must(err)
 		b.put(core.Put(keys.DueSettle(0, 1, "s", 1), format.SettleMarker{}.Encode()), core.Put(keys.DueTeardown(0, 1, 7, false), format.TeardownMarker{}.Encode()))
 		time.Sleep(5 * polls)
@@ -219,9 +221,9 @@ func testAPauseStopsAndEnds(t *testing.T) {
 			t.Errorf("printed:\n%s", &text)
 		}
 		if end == "by a word" {
-			b.must(b.cluster.ResumeDuties(b.ctx, keys.Settle, keys.Teardown))
+			b.must(daemon.ResumeDuties(b.ctx, b.cluster.Metadata, keys.Settle, keys.Teardown))
 		} else {
-			_, err := b.cluster.PauseDuties(b.ctx, 5*time.Second, "a shorter drill", keys.Settle, keys.Teardown)
+			_, err := daemon.PauseDuties(b.ctx, b.cluster.Metadata, 5*time.Second, "a shorter drill", keys.Settle, keys.Teardown)
 			b.must(err)
 		}
 		for stands(keys.Settle) || stands(keys.Teardown) {

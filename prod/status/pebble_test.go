@@ -8,7 +8,7 @@ import (
 
 	"nova/core/plan"
 	"nova/internal/remedy"
-	"nova/prod/daemon"
+	"nova/prod/auditlog"
 	"nova/prod/meta"
 	"nova/prod/usage"
 )
@@ -63,7 +63,7 @@ func TestRoundsOfTheCauseMemoryAreExplained(t *testing.T) {
 		"with --take-over a round of the cause memory begins once 300 or more wait. " +
 			"For fewer rounds, raise --memory-mib, which lets more rows wait and makes takeovers longer": pebbleStatus(1, usage.Report{MostWaitingRows: 300}).Usage,
 	} {
-		u.explainRewrites(daemon.Rewrites{Rounds: map[plan.Cause]int64{plan.CauseMemory: 3}}, &Config{})
+		u.explainRewrites(auditlog.Rewrites{Rounds: map[plan.Cause]int64{plan.CauseMemory: 3}}, &Config{})
 		if got := u.Rewrites.line(); !strings.HasSuffix(got, want) {
 			t.Errorf("%s; want the end %q", got, want)
 		}

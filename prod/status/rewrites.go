@@ -9,12 +9,12 @@ import (
 
 	"nova/core/plan"
 	"nova/internal/remedy"
-	"nova/prod/daemon"
+	"nova/prod/auditlog"
 )
 
 // Rewrites explains the part of the bill that rewrites cause, by the last 24 hours.
 type Rewrites struct {
-	daemon.Rewrites
+	auditlog.Rewrites
 	Dollars     float64 `json:"dollars"`          // of those objects, estimated
 	WaitingRows int64   `json:"waiting_rows"`     // span rows
 	Advice      string  `json:"advice,omitempty"` // against the commonest cause of rounds
@@ -31,7 +31,7 @@ const (
 )
 
 // explainRewrites needs the prices and the rows.
-func (u *Usage) explainRewrites(counted daemon.Rewrites, c *Config) {
+func (u *Usage) explainRewrites(counted auditlog.Rewrites, c *Config) {
 	r := Rewrites{Rewrites: counted, MostWaitingRows: u.mostWaiting}
 	if i := slices.IndexFunc(u.Rows, func(r RowUsage) bool { return r.Kind == "spans" }); i >= 0 {
 		r.WaitingRows = u.Rows[i].Rows

@@ -26,7 +26,7 @@ func (s Server) Summary() string {
 
 // servers returns what the processes say of themselves.
 func (o *Overview) servers(ctx context.Context) (all []Server, problems []string, err error) {
-	members, err := roster.Read(ctx, o.meta)
+	members, err := roster.Read(ctx, o.Meta)
 	all = []Server{}
 	for _, m := range members {
 		state := "serving"
@@ -46,7 +46,7 @@ func (o *Overview) servers(ctx context.Context) (all []Server, problems []string
 // overview's own counts for an auditor that publishes none, and while none runs.
 func (o *Overview) auditorsDials(ctx context.Context) (core.Dials, error) {
 	dials, longest := o.Dials.InProduction(), core.Ms(0)
-	members, err := roster.Read(ctx, o.meta)
+	members, err := roster.Read(ctx, o.Meta)
 	for _, m := range members {
 		if m.Audits {
 			longest = max(longest, cmp.Or(m.BackupEvery, dials.BackupEvery))

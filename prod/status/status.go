@@ -136,7 +136,7 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 		}
 		return err
 	})
-	var works []daemon.Work
+	var works []auditlog.Work
 	read("the stores", func() error { s.Stores = o.lookAtStores(ctx); return nil })
 	read("stars and auditors", func() (err error) { s.Stars, s.Auditors, err = o.nodes(ctx); return err })
 	read("the auditors' audit logs", func() (err error) { works, err = o.Works(ctx); return err })
@@ -147,10 +147,13 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	read("the closed streams", func() (err error) { s.Closed, err = o.closed(ctx); return err })
 	var ofCopies []string
 	read("the copy", func() error { s.Copy, ofCopies = o.copyOfRecords(ctx, s.At); return nil })
-	read("damage", func() (err error) { s.Damage.Records, s.Damage.Copies, err = o.CountDamage(ctx); return err })
-	read("the last check of the invariants", func() (err error) { s.Violations, err = o.Violations(ctx); return err })
-	read("the cut chains", func() (err error) { s.Cuts, err = o.CountCuts(ctx); return err })
-	read("pauses", func() (err error) { s.Pauses, err = o.Pauses(ctx); return err })
+	read("damage", func() (err error) {
+		s.Damage.Records, s.Damage.Copies, err = daemon.CountDamage(ctx, o.Metadata)
+		return err
+	})
+	read("the last check of the invariants", func() (err error) { s.Violations, err = daemon.RecordedViolations(ctx, o.Metadata); return err })
+	read("the cut chains", func() (err error) { s.Cuts, err = daemon.CountCuts(ctx, o.Metadata); return err })
+	read("pauses", func() (err error) { s.Pauses, err = daemon.Pauses(ctx, o.Metadata); return err })
 	for q := range keys.Queue(keys.Queues) {
 		read("queue "+q.String(), func() (err error) { s.Duties[q], err = o.duty(ctx, q); return err })
 	}
@@ -198,7 +201,7 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 
 // nodes lists the stars, and the auditors with the shards that they hold.
 func (o *Overview) nodes(ctx context.Context) (stars []daemon.Node, auditors []Auditor, err error) {
-	all, err := o.Nodes(ctx)
+	all, err := daemon.Nodes(ctx, o.Metadata)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -109,7 +109,7 @@ func (u *Usage) addRows(kind string, sum rowSum) {
 
 // usage reads everything but the refs, which space samples anyway.
 func (o *Overview) usage(ctx context.Context, members []meta.Member) (Usage, error) {
-	reports, err := usage.Reports(ctx, o.meta)
+	reports, err := usage.Reports(ctx, o.Meta)
 	u := usageOf(members, reports, o.config.EtcdQuota)
 	u.price(o.config.Prices)
 	u.unbilled = !o.config.S3.About().Networked
@@ -117,7 +117,7 @@ func (o *Overview) usage(ctx context.Context, members []meta.Member) (Usage, err
 	if err != nil {
 		return u, err
 	}
-	oldest, newest, err := o.meta.History(ctx, 0)
+	oldest, newest, err := o.Meta.History(ctx, 0)
 	if err != nil {
 		return u, err
 	}

@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/prod/access/tenant"
+	"nova/prod/daemon"
 )
 
 func TestTheLargestStreamsAndTheBusiestTenantsAreNamed(t *testing.T) {
@@ -70,7 +71,7 @@ func TestADeletedStreamIsNotBothLiveAndGarbage(t *testing.T) {
 }
 
 func (b *bench) delete(stream uint64) {
-	session, err := b.cluster.NewSession(nil)
+	session, err := daemon.NewSession(b.cluster, nil)
 	b.must(err)
 	b.must(session.Delete(b.ctx, stream))
 	b.must(session.Close(b.ctx))

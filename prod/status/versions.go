@@ -11,7 +11,7 @@ import (
 
 // oldVersions says where the bytes of a deleted object may remain, or returns "" if no bucket keeps old versions.
 func (o *Overview) oldVersions(ctx context.Context) (string, error) {
-	reports, err := usage.Reports(ctx, o.meta)
+	reports, err := usage.Reports(ctx, o.Meta)
 	if err != nil {
 		return "", err
 	}

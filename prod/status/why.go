@@ -14,6 +14,7 @@ import (
 	"nova/core/admin"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 	"nova/prod/store"
 )
@@ -78,7 +79,7 @@ func (o *Overview) Why(ctx context.Context, what string) (Explanation, error) {
 	if err != nil || !e.Found {
 		return e, err
 	}
-	pauses, err := o.Pauses(ctx)
+	pauses, err := daemon.Pauses(ctx, o.Metadata)
 	for _, line := range pausesOf(pauses) {
 		e.tell(0, "%s", line)
 	}
@@ -177,13 +178,13 @@ var reasons = [keys.Queues]string{
 
 // reasonOf is why a duty deletes.
 func reasonOf(duty string) string {
-	q, _ := daemon.ParseQueue(duty)
+	q, _ := auditlog.ParseQueue(duty)
 	return cmp.Or(reasons[q], abouts[q])
 }
 
 // tellDeletion looks in the auditors' audit logs for the deletion of an object.
 func (o *Overview) tellDeletion(ctx context.Context, e *Explanation, key string) error {
-	all, begins, err := o.Deletions(ctx, 0)
+	all, begins, err := auditlog.Deleted(ctx, o.Meta, 0)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/human"
 	"nova/internal/remedy"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 )
 
@@ -35,14 +36,14 @@ func (o *Overview) goneStreams(ctx context.Context, means []string) (gone []gone
 			}
 			s, found, err := decoded(ctx, o, keys.Stream(due.Stream), format.DecodeStream)
 			if err == nil && found && slices.Contains(means, s.Bucket+"/"+s.Name) {
-				gone = append(gone, goneStream{due.Stream, daemon.DeletedByClient(&s), s.DeletedAt, r.Key, due.At})
+				gone = append(gone, goneStream{due.Stream, auditlog.DeletedByClient(&s), s.DeletedAt, r.Key, due.At})
 			}
 			return err
 		}); err != nil {
 			return nil, 0, err
 		}
 	}
-	all, begins, err := o.Deletions(ctx, 0)
+	all, begins, err := auditlog.Deleted(ctx, o.Meta, 0)
 	for i := range all {
 		for j, name := range all[i].Streams {
 			if s := (goneStream{byClient: slices.Contains(all[i].ByClient, name), at: all[i].At}); slices.Contains(means, name) {

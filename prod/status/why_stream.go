@@ -281,7 +281,7 @@ func (o *Overview) tellPlace(ctx context.Context, e *Explanation, id, seq uint64
 // whyStar explains a star.
 func (o *Overview) whyStar(ctx context.Context, name string) (Explanation, error) {
 	e := Explanation{Kind: "star", Name: name}
-	nodes, err := o.Nodes(ctx)
+	nodes, err := daemon.Nodes(ctx, o.Metadata)
 	if err != nil {
 		return e, err
 	}

@@ -11,6 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 	"nova/prod/driver"
 	"nova/prod/store"
@@ -83,13 +84,13 @@ func testWhyThroughTheLifeOfARecord(t *testing.T) {
 		t.Errorf("to explain wrote something: revision %d, and %d before", now, before)
 	}
 
-	a, err := b.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
+	a, err := daemon.StartAuditor(b.cluster, daemon.AuditorConfig{ID: "a"})
 	b.must(err)
 	e = b.why(o, "b/n@1", "in object data/")
 	object := found(t, &e, "data/")
 	b.why(o, o.Identity().ID+"/"+object, "in use: b/n reads its records 0 to 1 there")
 	b.why(o, slot, "garbage: it goes")
-	s, err := b.cluster.NewSession(nil)
+	s, err := daemon.NewSession(b.cluster, nil)
 	b.must(err)
 	b.must(s.Delete(b.ctx, id))
 	e = b.why(o, object, "the duty reap checks")
@@ -101,7 +102,7 @@ func testWhyThroughTheLifeOfARecord(t *testing.T) {
 	b.must(s.Close(b.ctx))
 
 	d := Deletions{}
-	d.All, d.Begins, err = b.cluster.Deletions(b.ctx, 0)
+	d.All, d.Begins, err = auditlog.Deleted(b.ctx, b.cluster.Meta, 0)
 	b.must(err)
 	var out strings.Builder
 	b.must(d.Print(&out, true))

@@ -13,9 +13,11 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/shipped"
 	"nova/prod/api"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 // basin is a basin's row.
@@ -127,7 +129,7 @@ func (s *Service) edit(ctx context.Context, name string, change func(*basin) (bo
 			return b, err
 		}
 		written, err := s.put(ctx, b)
-		if err != nil && !errors.Is(err, daemon.ErrUndecided) || written {
+		if err != nil && !errors.Is(err, records.ErrUndecided) || written {
 			return b, err
 		}
 		if err != nil {
@@ -236,7 +238,7 @@ func (s *Service) DeleteBasin(ctx context.Context, name string) error {
 	if tried {
 		var landsWithin time.Duration
 		if err != nil { // A write that has failed may have taken effect, or still do so.
-			landsWithin = time.Duration(daemon.DefaultDials().RequestLife) * time.Millisecond
+			landsWithin = time.Duration(shipped.Dials().RequestLife) * time.Millisecond
 		}
 		s.marks.markFor(name, landsWithin)
 		select {

@@ -11,8 +11,8 @@ import (
 	"nova/core/serve"
 	"nova/prod/api"
 	"nova/prod/api/unfinished"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 // creating lets creates that overlap share one read of their basin. Each transaction compares the
@@ -32,7 +32,7 @@ func (s *Service) CreateStream(ctx context.Context, basin string, r s2.CreateStr
 func (s *Service) createStream(ctx context.Context, basin string, r s2.CreateStream, request createRequest) (s2.StreamInfo, error) {
 	config := *cmp.Or(r.Config, &s2.StreamConfig{})
 	id, err := s.createIn(ctx, basin, r.Stream, s.specIn(ctx, config, r.Cipher, request.name))
-	if err != nil && daemon.Reason(err) != serve.NameTaken {
+	if err != nil && records.Reason(err) != serve.NameTaken {
 		return s2.StreamInfo{}, err
 	}
 	if k := s.cached(api.Address{Basin: basin, Stream: r.Stream}); err == nil && k != nil && k.id == id {
@@ -118,7 +118,7 @@ func (s *Service) createAs(ctx context.Context, b *basin, name string, specIn fu
 		if id, birth, err = s.Session.CreateStream(ctx, spec); birth != 0 {
 			s.remember(api.Address{Basin: b.name, Stream: name}, &known{id: id, stream: spec.Descriptor(birth), read: now, version: notices.Version(id)})
 		}
-		if daemon.Reason(err) != serve.Undecided {
+		if records.Reason(err) != serve.Undecided {
 			return id, err
 		}
 		stale := b
@@ -127,5 +127,5 @@ func (s *Service) createAs(ctx context.Context, b *basin, name string, specIn fu
 		}
 		s.creating.basin.CompareAndSwap(stale, b)
 	}
-	return 0, daemon.ReasonError(serve.Undecided)
+	return 0, records.ReasonError(serve.Undecided)
 }

@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/verify"
 	"nova/prod/api"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -24,7 +25,7 @@ func onEmpty(secs uint64) s2.StreamConfig {
 }
 
 func (f *fleet) audit() {
-	auditor, err := f.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
+	auditor, err := daemon.StartAuditor(f.cluster, daemon.AuditorConfig{ID: "a"})
 	must(f.t, err)
 	f.t.Cleanup(auditor.Kill)
 }
@@ -80,7 +81,7 @@ func testEmptyStreamsLeaveNothing(t *testing.T) {
 	f.awaitNoRows("stream/", "due/retention/", "due/denorm/", "due/gc/", "due/orphan/", "due/reap/", "due/trimcheck/", "due/teardown/",
 		"name/", "writer/", "trim/", "ref/", "empty/", "sched/", "park/")
 	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(time.Second) { // The dead star's fences go last.
-		v, err := f.cluster.Verify(t.Context(), daemon.VerifyOptions{})
+		v, err := daemon.Verify(t.Context(), f.cluster, verify.Options{})
 		if err == nil && v.OK && v.Standing.Objects+v.Standing.Uploads == 0 {
 			break
 		}

@@ -11,6 +11,7 @@ import (
 	"nova/prod/budget"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 // codes is what clients are told for a machine's reason. Whether an append may have happened
@@ -39,7 +40,7 @@ var codes = map[serve.Reason]s2.Code{
 // unopened is the error of a stream that no star has opened in time. Nothing was appended to it,
 // whatever became of the try to open it.
 func unopened(err error, purpose api.Purpose) error {
-	if purpose == api.ToAppend && errors.Is(err, daemon.ErrUndecided) {
+	if purpose == api.ToAppend && errors.Is(err, records.ErrUndecided) {
 		return s2.Errorf(s2.CodeHotServer, "no star has opened the stream in time, so nothing was appended: %v", err)
 	}
 	return err
@@ -52,14 +53,14 @@ func tell(err error, purpose api.Purpose, doing string, args ...any) error {
 		errors.As(err, new(*s2.SeqNumMismatch)), errors.As(err, new(*s2.FencingTokenMismatch)), errors.As(err, new(*s2.OutOfRange)):
 		return err // The client has gone, or the error is in its terms already.
 	}
-	code, known := codes[daemon.Reason(err)]
+	code, known := codes[records.Reason(err)]
 	switch {
-	case errors.Is(err, daemon.ErrBehind):
+	case errors.Is(err, records.ErrBehind):
 		code = s2.CodeHotServer
 	case errors.Is(err, budget.ErrBusy):
 		code = s2.CodeRateLimited
 	case known:
-	case errors.Is(err, daemon.ErrUndecided) && purpose == api.ToAppend:
+	case errors.Is(err, records.ErrUndecided) && purpose == api.ToAppend:
 		code = s2.CodeOther
 	default:
 		code = s2.CodeUnavailable
@@ -81,7 +82,7 @@ func (s *Service) orRetry(ctx context.Context, at api.Address, k *known, err err
 		return err
 	}
 	id, missing := s.Session.Lookup(ctx, at.Basin, at.Stream)
-	if daemon.Reason(missing) == serve.NoStream || missing == nil && id == k.id {
+	if records.Reason(missing) == serve.NoStream || missing == nil && id == k.id {
 		if b, unread := s.look(ctx, at.Basin); unread == nil && (b.stands() != nil || !b.config.CreateStreamOnAppend) {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"nova/internal/sizes"
 	"nova/prod/api"
 	"nova/prod/api/resolve"
-	"nova/prod/daemon"
+	"nova/prod/star/records"
 )
 
 // growingAtMost bounds firstUses.growing and firstUses.mixed.
@@ -87,7 +87,7 @@ func (u *firstUses) noteMixed(name string) {
 // checkFirstUse returns why a request does not create a missing stream, or nil if it does.
 func (b *basin) checkFirstUse(q *resolve.Request) error {
 	if senderOf(q) != "" { // An aborted recovery must not go on in an open stream.
-		return daemon.ReasonError(serve.NoStream)
+		return records.ReasonError(serve.NoStream)
 	}
 	if err := b.admit(""); err != nil { // The stream may be yet to come back.
 		return err
@@ -95,7 +95,7 @@ func (b *basin) checkFirstUse(q *resolve.Request) error {
 	if q.Purpose == api.ToAppend && b.config.CreateStreamOnAppend || q.Purpose == api.ToRead && b.config.CreateStreamOnRead {
 		return q.CheckNew(b.config)
 	}
-	return daemon.ReasonError(serve.NoStream)
+	return records.ReasonError(serve.NoStream)
 }
 
 // openNew is the shortcut for a stream that probably does not exist: it creates the stream without a lookup.
@@ -116,7 +116,7 @@ func (s *Service) openNew(ctx context.Context, q *resolve.Request) (*stream, err
 		}
 	}
 	k, err := s.unlessOverloaded(q, func() (*known, error) { return s.createShared(ctx, b, q) })
-	if daemon.Reason(err) == serve.NameTaken {
+	if records.Reason(err) == serve.NameTaken {
 		s.firstUses.noteMixed(q.At.Basin)
 	}
 	if err != nil { // The basin may be stale, or the stream exist. The lookup reports an overload.
@@ -137,7 +137,7 @@ func (s *Service) createOn(ctx context.Context, q *resolve.Request) (*known, err
 		return nil, err
 	}
 	k, err := s.createShared(ctx, b, q)
-	if daemon.Reason(err) == serve.NameTaken {
+	if records.Reason(err) == serve.NameTaken {
 		return s.find(ctx, q.At)
 	}
 	if err == nil { // It is claimed for this server.

@@ -27,7 +27,7 @@ func (f *fleet) serveHTTP(s *Service, method, path, body string) *httptest.Respo
 
 // starAt starts another star, and a service that has only this one.
 func (f *fleet) starAt(session *daemon.Session, c daemon.StarConfig) (*Service, *daemon.Star) {
-	star, err := f.cluster.StartStar(c)
+	star, err := daemon.StartStar(f.cluster, c)
 	if err != nil {
 		f.t.Fatal(err)
 	}

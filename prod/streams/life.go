@@ -14,6 +14,7 @@ import (
 	"nova/prod/api/unfinished"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 func timeOf(at core.Ms) time.Time { return time.UnixMilli(int64(at)).UTC() }
@@ -60,7 +61,7 @@ func (s *Service) EnsureStream(ctx context.Context, at api.Address, c s2.StreamC
 		switch id, err = s.createAs(ctx, b, at.Stream, s.specIn(ctx, c, "", "")); {
 		case err == nil:
 			made = api.Created
-		case daemon.Reason(err) == serve.NameTaken:
+		case records.Reason(err) == serve.NameTaken:
 			made, err = s.configure(ctx, at, id, "", func(s2.StreamConfig) (s2.StreamConfig, error) { return b.complete(c), nil })
 		}
 		if err == nil {
@@ -111,7 +112,7 @@ func (s *Service) StreamConfig(ctx context.Context, at api.Address) (s2.StreamCo
 // standing finds a stream, or says whether its basin is there.
 func (s *Service) standing(ctx context.Context, at api.Address) (*known, error) {
 	k, err := s.find(ctx, at)
-	if daemon.Reason(err) == serve.NoStream {
+	if records.Reason(err) == serve.NoStream {
 		if _, gone := s.basin(ctx, at.Basin); gone != nil {
 			return nil, gone
 		}

@@ -10,8 +10,8 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/prod/api"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 var _ api.Tails = (*Service)(nil)
@@ -155,7 +155,7 @@ func (s *Service) unswept(ctx context.Context, chains []chain) (unswept []chain,
 func (s *Service) unabsorbedSlots(ctx context.Context, ids []uint64) ([]format.Footer, error) {
 	for _, id := range ids {
 		footers, err := s.Session.UnabsorbedSlots(ctx, id)
-		if reason := daemon.Reason(err); reason != serve.Deleted && reason != serve.NoStream {
+		if reason := records.Reason(err); reason != serve.Deleted && reason != serve.NoStream {
 			return footers, err
 		}
 	}

@@ -47,7 +47,7 @@ func testHTTPAgainstTheModel(t *testing.T) {
 	f := newFleet(t, func(d *core.Dials) { d.AbsorbEvery, d.Linger[0], d.AgeCap[0] = 10, 20, 20 })
 	f.cluster.Memory.Recent = 1 << 10
 	service, _ := f.service("one")
-	auditor, err := f.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
+	auditor, err := daemon.StartAuditor(f.cluster, daemon.AuditorConfig{ID: "a"})
 	must(t, err)
 	defer auditor.Kill()
 	url, _ := f.stores.Serve(api.New(api.Config{Service: service}))

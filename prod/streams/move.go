@@ -11,10 +11,10 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/internal/inuse"
 	"nova/prod/api"
 	"nova/prod/api/resolve"
 	"nova/prod/daemon"
-	"nova/prod/internal/inuse"
 	"nova/prod/roster"
 	"nova/prod/s2"
 )

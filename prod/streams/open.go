@@ -11,6 +11,7 @@ import (
 	"nova/prod/api"
 	"nova/prod/api/resolve"
 	"nova/prod/daemon"
+	"nova/prod/star/records"
 )
 
 // Resolve finds a stream, and has a star of this process lead it unless another one does.
@@ -53,7 +54,7 @@ func (s *Service) findAndOpen(ctx context.Context, q *resolve.Request) (open *st
 		return open, err
 	}
 	k, err := s.unlessOverloaded(q, func() (*known, error) { return s.find(ctx, q.At) })
-	if daemon.Reason(err) == serve.NoStream {
+	if records.Reason(err) == serve.NoStream {
 		k, err = s.createOn(ctx, q)
 	}
 	if err == nil {
@@ -130,7 +131,7 @@ func knowsTrims(star *daemon.Star, k *known) bool {
 
 // shortcutError is errReadRows if a stream is deleted, since another may have the name by now.
 func (s *Service) shortcutError(q *resolve.Request, k *known, err error) error {
-	if reason := daemon.Reason(err); reason == serve.Deleted || reason == serve.NoStream {
+	if reason := records.Reason(err); reason == serve.Deleted || reason == serve.NoStream {
 		s.forgetDeleted(q.At, k)
 		return errReadRows
 	}

@@ -10,6 +10,7 @@ import (
 	"nova/prod/api"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 // OfPast returns the service that reads a cluster's past. Its streams show no retention and no
@@ -90,7 +91,7 @@ func (s *pastStream) Read(ctx context.Context, next uint64, take func(s2.RawReco
 	tail, _ := s.Tail(ctx) // It never fails.
 	for next < tail.SeqNum {
 		before := next
-		next, err = s.past.Read(ctx, s.open.known.id, next, tail.SeqNum, func(r *daemon.Record) error {
+		next, err = s.past.Read(ctx, s.open.known.id, next, tail.SeqNum, func(r *records.Record) error {
 			if !take(*r) {
 				return errEnough
 			}

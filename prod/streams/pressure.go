@@ -9,6 +9,8 @@ import (
 	"nova/prod/daemon"
 	"nova/prod/pressure"
 	"nova/prod/s2"
+	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 )
 
 // admit refuses a request for which etcd has no room, before anything of it is done.
@@ -45,13 +47,13 @@ func (s *Service) admitCreate(ctx context.Context, basin, name string) (taken ui
 		return 0, nil
 	}
 	if id, err := s.Session.Lookup(ctx, basin, name); err == nil {
-		return id, daemon.ReasonError(serve.NameTaken)
+		return id, records.ReasonError(serve.NameTaken)
 	}
 	return 0, refused
 }
 
 // await waits for an append. If etcd becomes full meanwhile, the append is undecided.
-func (s *Service) await(ctx context.Context, p *daemon.Pending) (daemon.Acked, error) {
+func (s *Service) await(ctx context.Context, p *ingest.Pending) (ingest.Acked, error) {
 	select {
 	case <-p.Done(): // Most batches of a session were acknowledged with the one before.
 	default:
@@ -67,7 +69,7 @@ func (s *Service) await(ctx context.Context, p *daemon.Pending) (daemon.Acked, e
 	acked, err := p.Wait(ctx)
 	// The star may have learnt of the deletion long after it wrote the slot. While etcd has no room,
 	// readers do not ask the star (findTail), and may have got the records in between.
-	if daemon.Reason(err) == serve.Deleted && s.admit(core.RefuseTrims) != nil {
+	if records.Reason(err) == serve.Deleted && s.admit(core.RefuseTrims) != nil {
 		err = errDeletedWhileFull
 	}
 	return acked, err
@@ -76,7 +78,7 @@ func (s *Service) await(ctx context.Context, p *daemon.Pending) (daemon.Acked, e
 var errDeletedWhileFull = s2.Errorf(s2.CodeOther, "the stream was deleted while the metastore had no room, and it is not known whether the records were appended before that")
 
 // readUnabsorbed reads the records that the refs may not have yet.
-func (s *stream) readUnabsorbed(ctx context.Context, from, end uint64, give func(*daemon.Record) error) (uint64, error) {
+func (s *stream) readUnabsorbed(ctx context.Context, from, end uint64, give func(*records.Record) error) (uint64, error) {
 	where := daemon.Unabsorbed{Star: s.star, Stream: s.known.id, MaxAge: s.known.stream.MaxAge, Extents: s.tail.unabsorbed, Page: s.page}
 	return s.service.Session.ReadUnabsorbed(ctx, where, from, end, give)
 }

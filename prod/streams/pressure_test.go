@@ -12,8 +12,9 @@ import (
 	"nova/core/serve"
 	"nova/prod/access/tenant"
 	"nova/prod/api"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 )
 
 func (f *fleet) eventually(what string, holds func() bool) {
@@ -125,11 +126,11 @@ func testAnAppendThatMeetsADeletionWhileEtcdIsFull(t *testing.T) {
 	if err := b.DeleteStream(t.Context(), api.Address{Basin: basinName, Stream: "s"}, ""); err != nil {
 		t.Fatal(err)
 	}
-	pending, err := open.star.Appender(open.known.id).Add(t.Context(), daemon.Batch{Records: []s2.SequencedRecord{{Record: text("b").Record}}})
+	pending, err := open.star.Appender(open.known.id).Add(t.Context(), ingest.Batch{Records: []s2.SequencedRecord{{Record: text("b").Record}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.await(t.Context(), pending); daemon.Reason(err) != serve.Deleted {
+	if _, err := a.await(t.Context(), pending); records.Reason(err) != serve.Deleted {
 		t.Errorf("with room in etcd: %v", err)
 	}
 	a.Session.Pressure().NoteFull()

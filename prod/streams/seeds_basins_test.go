@@ -13,6 +13,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/retry"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/daemon"
@@ -75,10 +76,10 @@ type basinSeed struct {
 	deleting, appending int // requests
 }
 
-var requestLife = time.Duration(daemon.DefaultDials().RequestLife) * time.Millisecond
+var requestLife = time.Duration(shipped.Dials().RequestLife) * time.Millisecond
 
 func newBasinSeed(c *steptest.Case) *basinSeed {
-	s, dials := &basinSeed{Case: c, key: keys.Basin(basinName)}, daemon.DefaultDials()
+	s, dials := &basinSeed{Case: c, key: keys.Basin(basinName)}, shipped.Dials()
 	dials.Shards = 1
 	s.meta = memstores.NewTable(&dials, s.call)
 	config := daemon.Config{
@@ -90,7 +91,7 @@ func newBasinSeed(c *steptest.Case) *basinSeed {
 	cluster, err := daemon.Open(c.Context(), config)
 	must(c, err)
 	c.Cleanup(cluster.Close)
-	session, err := cluster.NewSession(nil)
+	session, err := daemon.NewSession(cluster, nil)
 	must(c, err)
 	c.Cleanup(func() { _ = session.Close(context.Background()) }) // It holds no lease.
 	s.service = New(session, func(core.Class) *daemon.Star { return nil })

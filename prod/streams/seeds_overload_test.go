@@ -17,6 +17,7 @@ import (
 
 	"nova/core"
 	"nova/internal/retry"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
@@ -130,7 +131,7 @@ func (t countingTable) Get(ctx context.Context, keys []string) ([]core.Reply, er
 }
 
 func newSlowServer(t rapid.TB) (_ *slowServer, stop func()) {
-	s, dials, ctx := &slowServer{}, daemon.DefaultDials(), context.Background()
+	s, dials, ctx := &slowServer{}, shipped.Dials(), context.Background()
 	config := daemon.Config{
 		Meta: countingTable{memstores.NewTable(&dials, s.call), &s.streamReads}, Dials: dials,
 		Log: slog.New(slog.DiscardHandler), Unprobed: true, Buckets: [core.Classes][]string{{"std"}, {"std"}},
@@ -140,9 +141,9 @@ func newSlowServer(t rapid.TB) (_ *slowServer, stop func()) {
 	must(t, err)
 	cluster, err := daemon.Open(ctx, config)
 	must(t, err)
-	session, err := cluster.NewSession(nil)
+	session, err := daemon.NewSession(cluster, nil)
 	must(t, err)
-	star, err := cluster.StartStar(daemon.StarConfig{ID: "a", URL: "http://a"})
+	star, err := daemon.StartStar(cluster, daemon.StarConfig{ID: "a", URL: "http://a"})
 	must(t, err)
 	time.Sleep(time.Second) // The star enables the notices.
 	s.Service = New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })

@@ -18,6 +18,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
@@ -89,7 +90,7 @@ type storingSeed struct {
 var acme = tenant.ID{Basin: basinName, Stream: "acme/", StreamIsPrefix: true}
 
 func (s *storingSeed) start() (stop func()) {
-	dials, call := daemon.DefaultDials(), steptest.Caller[core.Reply](s.Case)
+	dials, call := shipped.Dials(), steptest.Caller[core.Reply](s.Case)
 	dials.Shards, dials.AbsorbEvery, dials.TrimBucket = 1, 500, 5000
 	dials.Linger[core.Standard], dials.AgeCap[core.Standard] = 5000, 5000
 	config := daemon.Config{
@@ -101,11 +102,11 @@ func (s *storingSeed) start() (stop func()) {
 	s.must(err)
 	s.cluster, err = daemon.Open(s.Context(), config)
 	s.must(err)
-	session, err := s.cluster.NewSession(nil)
+	session, err := daemon.NewSession(s.cluster, nil)
 	s.must(err)
-	star, err := s.cluster.StartStar(daemon.StarConfig{ID: "star", URL: "http://star"})
+	star, err := daemon.StartStar(s.cluster, daemon.StarConfig{ID: "star", URL: "http://star"})
 	s.must(err)
-	auditor, err := s.cluster.StartAuditor(daemon.AuditorConfig{ID: "auditor"})
+	auditor, err := daemon.StartAuditor(s.cluster, daemon.AuditorConfig{ID: "auditor"})
 	s.must(err)
 	service := New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
 	_, _, err = service.EnsureBasin(s.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{CreateStreamOnAppend: true}})

@@ -17,12 +17,15 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/access"
 	"nova/prod/api"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 	"nova/prod/store"
 )
 
@@ -130,7 +133,7 @@ func (s *seed) either(label string) bool { return s.Below(label, 2) == 1 }
 func (s *seed) CountUnknownHeader()      { s.counted.Add(1) }
 
 func (s *seed) start() (stop func()) {
-	dials := daemon.DefaultDials()
+	dials := shipped.Dials()
 	dials.Shards, dials.AbsorbEvery = 1, 500
 	s.meta = memstores.NewTable(&dials, s.call)
 	config := daemon.Config{
@@ -142,13 +145,13 @@ func (s *seed) start() (stop func()) {
 	cluster, err := daemon.Open(s.Context(), config)
 	must(s, err)
 	s.cluster = cluster
-	limits := daemon.BatchLimits{Overload: steptest.Pick(s.Case, "overload", 0, 4)}
-	s.session, err = cluster.NewSession(nil)
+	limits := ingest.BatchLimits{Overload: steptest.Pick(s.Case, "overload", 0, 4)}
+	s.session, err = daemon.NewSession(cluster, nil)
 	must(s, err)
 	for i, name := range serverNames {
-		session, err := cluster.NewSession(nil)
+		session, err := daemon.NewSession(cluster, nil)
 		must(s, err)
-		star, err := cluster.StartStar(daemon.StarConfig{ID: name, URL: "http://" + name, Batch: limits})
+		star, err := daemon.StartStar(cluster, daemon.StarConfig{ID: name, URL: "http://" + name, Batch: limits})
 		must(s, err)
 		s.services[i] = New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
 		s.services[i].Limits = limits
@@ -239,7 +242,7 @@ func (s *seed) stored() (_ daemon.Info, exists bool) { return s.storedAs(s.at.St
 
 func (s *seed) storedAs(name string) (_ daemon.Info, exists bool) {
 	id, err := s.session.Lookup(s.Context(), s.at.Basin, name)
-	if daemon.Reason(err) == serve.NoStream {
+	if records.Reason(err) == serve.NoStream {
 		return daemon.Info{}, false
 	}
 	info, unread := s.session.Info(s.Context(), id)

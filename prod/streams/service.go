@@ -31,6 +31,8 @@ import (
 	"nova/prod/api"
 	"nova/prod/daemon"
 	"nova/prod/roster"
+	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 )
 
 // Service serves the streams of a cluster.
@@ -39,7 +41,7 @@ type Service struct {
 	// Star is the star of a class in this process, or nil if there is none. It may change.
 	Star func(core.Class) *daemon.Star
 	// Limits says when appends that wait for the rows of their streams are an overload.
-	Limits daemon.BatchLimits
+	Limits ingest.BatchLimits
 
 	// Roster has the servers over which streams are spread.
 	Roster *roster.Roster
@@ -102,7 +104,7 @@ const (
 // out again, and the stream's own row says whether it stands.
 func (s *Service) find(ctx context.Context, at api.Address) (*known, error) {
 	if old := s.cached(at); old != nil {
-		if k, err := s.read(ctx, at, old.id); err == nil || daemon.Reason(err) != serve.Deleted && daemon.Reason(err) != serve.NoStream {
+		if k, err := s.read(ctx, at, old.id); err == nil || records.Reason(err) != serve.Deleted && records.Reason(err) != serve.NoStream {
 			return k, err
 		}
 		s.forget(at) // Another stream may have the name by now.
@@ -122,7 +124,7 @@ func (s *Service) read(ctx context.Context, at api.Address, id uint64) (*known, 
 		return nil, err
 	}
 	if in.Stream.Deleted {
-		return nil, daemon.ReasonError(serve.Deleted)
+		return nil, records.ReasonError(serve.Deleted)
 	}
 	k := &known{id: id, stream: in.Stream, first: in.First, read: now, version: version}
 	s.remember(at, k)

@@ -16,6 +16,8 @@ import (
 	"nova/prod/budget"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/ingest"
+	"nova/prod/star/records"
 )
 
 // stream is an open stream, for one request.
@@ -28,7 +30,7 @@ type stream struct {
 	tail    requestTail
 	page    daemon.Page // what the next Read is expected to take
 	// added is the last batch of the request's appender. Only the goroutine that calls Add uses it.
-	added *daemon.Pending
+	added *ingest.Pending
 	// release undoes Keep.
 	release func()
 	// moves is moves.count from before the star was last found to lead the stream.
@@ -71,7 +73,7 @@ func (s *stream) tell(err error, purpose api.Purpose, doing string) error {
 	if errors.As(err, new(elsewhere)) { // The request has begun: it cannot be sent on any more.
 		return s2.Errorf(s2.CodeHotServer, "%s stream %s/%s: it has just moved to another star: ask again", doing, s.at.Basin, s.at.Stream)
 	}
-	switch daemon.Reason(err) {
+	switch records.Reason(err) {
 	case serve.Deleted, serve.NoStream:
 		s.service.forget(s.at)
 		s.star.Forget(s.known.id)
@@ -96,7 +98,7 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.RawRecord) 
 	if err != nil {
 		return from, nil, err
 	}
-	give := func(r *daemon.Record) error {
+	give := func(r *records.Record) error {
 		if !take(*r) {
 			return errEnough
 		}
@@ -172,7 +174,7 @@ type appender struct {
 	config *known
 
 	turn  chan struct{} // holds a token while somebody uses the following: that may take seconds
-	to    *daemon.Appender
+	to    *ingest.Appender
 	given int // batches
 }
 
@@ -206,7 +208,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (api.Promise, er
 	a.turn <- struct{}{}
 	to := a.to
 	a.given++
-	var only *daemon.Batch // Of later batches nothing is kept: they may be many.
+	var only *ingest.Batch // Of later batches nothing is kept: they may be many.
 	if a.given == 1 {
 		only = &batch
 	}
@@ -222,7 +224,7 @@ func (a *appender) Add(ctx context.Context, in *s2.AppendInput) (api.Promise, er
 	a.added = pending
 	return func(ctx context.Context) (s2.AppendAck, error) {
 		acked, err := a.service.await(ctx, pending)
-		if only != nil && daemon.Reason(err) == serve.NotOpen {
+		if only != nil && records.Reason(err) == serve.NotOpen {
 			acked, err = a.again(ctx, *only, err)
 		}
 		if err != nil {
@@ -254,7 +256,7 @@ func (s *stream) LastBatch() (acknowledged func() bool) {
 
 // confirmRefusal judges a refused batch by the stream's present rows. No star sees such a batch, so
 // nothing else would notice that the stream was deleted or reconfigured before the request.
-func (a *appender) confirmRefusal(ctx context.Context, in *s2.AppendInput) (daemon.Batch, error) {
+func (a *appender) confirmRefusal(ctx context.Context, in *s2.AppendInput) (ingest.Batch, error) {
 	k, err := a.service.read(ctx, a.at, a.config.id)
 	if err == nil {
 		a.config = k
@@ -264,7 +266,7 @@ func (a *appender) confirmRefusal(ctx context.Context, in *s2.AppendInput) (daem
 	if a.given == 0 || a.known.stream.DeleteOnEmpty != 0 { // Only Add changes given.
 		err = a.service.orRetry(ctx, a.at, a.known, err)
 	}
-	return daemon.Batch{}, err
+	return ingest.Batch{}, err
 }
 
 // renewConfig reads the stream's rows again if its configuration may have changed. A read that
@@ -288,8 +290,8 @@ func (a *appender) renewConfig(ctx context.Context) {
 // again gives the first batch once more: its star did not lead the stream any more, so that nothing
 // was appended. Batches that come meanwhile follow it. If one has come before, it was refused, and
 // the client is told so of both: then nothing of the request is in.
-func (a *appender) again(ctx context.Context, batch daemon.Batch, refused error) (acked daemon.Acked, err error) {
-	pending, err := func() (*daemon.Pending, error) {
+func (a *appender) again(ctx context.Context, batch ingest.Batch, refused error) (acked ingest.Acked, err error) {
+	pending, err := func() (*ingest.Pending, error) {
 		a.turn <- struct{}{}
 		defer func() { <-a.turn }()
 		if a.given > 1 {
@@ -310,8 +312,8 @@ func (a *appender) again(ctx context.Context, batch daemon.Batch, refused error)
 }
 
 // batch is a batch with the timestamps that the stream's configuration gives it.
-func (a *appender) batch(in *s2.AppendInput) (daemon.Batch, error) {
-	b := daemon.Batch{Records: make([]s2.SequencedRecord, len(in.Records)), Skip: in.Skip}
+func (a *appender) batch(in *s2.AppendInput) (ingest.Batch, error) {
+	b := ingest.Batch{Records: make([]s2.SequencedRecord, len(in.Records)), Skip: in.Skip}
 	if in.MatchSeqNum != nil {
 		b.Condition.HasNext, b.Condition.Next = true, *in.MatchSeqNum
 	}

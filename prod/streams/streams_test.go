@@ -16,6 +16,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/prod/api"
 	"nova/prod/daemon"
@@ -34,7 +35,7 @@ type fleet struct {
 
 func newFleet(t *testing.T, changes ...func(*core.Dials)) *fleet {
 	t.Helper()
-	config := daemon.Config{Dials: daemon.DefaultDials(), Log: slog.New(slog.DiscardHandler), Unprobed: true}
+	config := daemon.Config{Dials: shipped.Dials(), Log: slog.New(slog.DiscardHandler), Unprobed: true}
 	for _, change := range changes {
 		change(&config.Dials)
 	}
@@ -54,11 +55,11 @@ func newFleet(t *testing.T, changes ...func(*core.Dials)) *fleet {
 // service starts a star of class standard, and what serves its clients.
 func (f *fleet) service(name string) (*Service, *daemon.Star) {
 	f.t.Helper()
-	session, err := f.cluster.NewSession(nil)
+	session, err := daemon.NewSession(f.cluster, nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	star, err := f.cluster.StartStar(daemon.StarConfig{ID: name, URL: "http://" + name})
+	star, err := daemon.StartStar(f.cluster, daemon.StarConfig{ID: name, URL: "http://" + name})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -216,7 +217,7 @@ func testRecordsOf1970Stand(t *testing.T) {
 		t.Errorf("%+v", ack)
 	}
 	f.mustAppend(w, dated("c", 3), dated("d", 900))
-	auditor, err := f.cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
+	auditor, err := daemon.StartAuditor(f.cluster, daemon.AuditorConfig{ID: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"nova/prod/api/resolve"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 // requestTail is what one request knows of its stream's tail.
@@ -111,10 +112,10 @@ func (s *stream) askLeader(ctx context.Context) (serve.Tail, error) {
 		return serve.Tail{}, err
 	}
 	tail, err := s.star.Tail(ctx, s.known.id)
-	if errors.Is(err, daemon.ErrUndecided) && s.hasMissedAMove() { // The star has closed.
+	if errors.Is(err, records.ErrUndecided) && s.hasMissedAMove() { // The star has closed.
 		return tail, errMoved
 	}
-	if daemon.Reason(err) == serve.NotOpen { // It may have lost its session, and can lead the stream again.
+	if records.Reason(err) == serve.NotOpen { // It may have lost its session, and can lead the stream again.
 		s.star.Leave(s.known.id)
 		var star *daemon.Star
 		if star, err = s.service.lead(ctx, s.known, fresh); err == nil {

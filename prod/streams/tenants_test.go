@@ -108,7 +108,7 @@ func TestARewriteLeavesATenantsStoredBytesAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSecured(t, func(d *core.Dials) { d.Linger[core.Standard], d.AgeCap[core.Standard] = 40_000, 40_000 })
 		s.restartFront(api.TenantLimits{StoredBytes: 10 << 10})
-		auditor, err := s.cluster.StartAuditor(daemon.AuditorConfig{ID: "auditor"})
+		auditor, err := daemon.StartAuditor(s.cluster, daemon.AuditorConfig{ID: "auditor"})
 		if err != nil {
 			t.Fatal(err)
 		}

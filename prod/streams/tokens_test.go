@@ -19,6 +19,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/access"
+	"nova/prod/admin/verify"
 	"nova/prod/api"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -278,7 +279,7 @@ func testLifeOfAToken(t *testing.T) {
 	if rows, _, err := s.leader.Session.Scan(t.Context(), from, end, 100); err != nil || len(rows) != 3 {
 		t.Errorf("%d rows are left, want 3: %v", len(rows), err)
 	}
-	if v, err := s.cluster.Verify(t.Context(), daemon.VerifyOptions{}); err != nil || len(v.Breaches) > 0 {
+	if v, err := daemon.Verify(t.Context(), s.cluster, verify.Options{}); err != nil || len(v.Breaches) > 0 {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
 }

@@ -18,12 +18,12 @@ import (
 // endEarlierHolds ends the holds that a success has made useless: those of its source that have its time or its
 // target. Any other may be somebody's only way back to its time, and is only named.
 func (s *session) endEarlierHolds(ctx context.Context, buckets *daemon.Buckets) {
-	all, err := buckets.Holds(ctx)
+	all, err := daemon.Holds(ctx, buckets)
 	for _, h := range all {
 		own, asTyped := sameSource(h.Recovery, s.order), h.Provisional && sameSource(h.Recovery, s.within(s.Prefix))
 		switch {
 		case (own || asTyped) && h.At == s.order.At, own && targetOf(h.Recovery) == targetOf(s.order) && !s.tooLate:
-			err = errors.Join(err, buckets.EndHold(ctx, h))
+			err = errors.Join(err, daemon.EndHold(ctx, buckets, h))
 			if !h.Provisional && targetOf(h.Recovery) != targetOf(s.order) {
 				s.warnIfLeftClosed(ctx, h.Recovery)
 			}
@@ -69,7 +69,7 @@ func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
 	if err != nil {
 		return unchanged(err)
 	}
-	holds, err := buckets.Holds(ctx)
+	holds, err := daemon.Holds(ctx, buckets)
 	if err != nil {
 		return unchanged(err)
 	}
@@ -91,7 +91,7 @@ func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
 		if err := s.removeResult(ctx, h.Recovery, report); err != nil {
 			return err
 		}
-		if err := buckets.EndHold(ctx, h); err != nil {
+		if err := daemon.EndHold(ctx, buckets, h); err != nil {
 			return err
 		}
 		report(fmt.Sprintf("ended the hold on %s as of %s", sourceOf(h.Recovery), human.Instant(timeOf(h.At))))

@@ -83,7 +83,7 @@ func TestAnAbortWithoutATimeGoesBySourceOrByTarget(t *testing.T) {
 
 func TestRefusalsByAClosedStreamAreCounted(t *testing.T) {
 	inBubble(t, func(c *cluster) {
-		metrics := daemon.Metrics(&daemon.Tally{}, nil)
+		metrics := daemon.Metrics(&daemon.Counters{}, nil)
 		sample := func(name string) string {
 			w := httptest.NewRecorder()
 			metrics.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))

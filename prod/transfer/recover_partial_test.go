@@ -134,7 +134,7 @@ func TestAWrongTimeAsksABoundedNumberOfStreams(t *testing.T) {
 
 func TestALostSlotConcernsOnlyTheStreamsThatMayEndInIt(t *testing.T) {
 	inBubble(t, func(c *cluster) {
-		_, err := c.on.PauseDuties(c.t.Context(), time.Hour, "the records stay in slots", keys.Denorm)
+		_, err := daemon.PauseDuties(c.t.Context(), c.on.Metadata, time.Hour, "the records stay in slots", keys.Denorm)
 		must(c.t, err)
 		time.Sleep(5 * time.Second)
 		earlier, later := Name{basin, "earlier"}, Name{basin, "later"}

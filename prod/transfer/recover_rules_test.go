@@ -63,7 +63,7 @@ func (c *cluster) wantAbsent(name Name) {
 
 func (c *cluster) wantHolds(n int) []daemon.Held {
 	c.t.Helper()
-	holds, err := c.on.Holds(c.t.Context())
+	holds, err := daemon.Holds(c.t.Context(), c.on.Buckets)
 	if err != nil || len(holds) != n {
 		c.t.Fatalf("the holds are %+v, want %d: %v", holds, n, err)
 	}
@@ -123,7 +123,7 @@ func TestAShortRecoveryFails(t *testing.T) {
 			inBubble(t, func(c *cluster) {
 				c.fill(orders, "a b")
 				time.Sleep(test.settles)
-				_, err := c.on.PauseDuties(c.t.Context(), time.Hour, "the invariants still see a lost object", keys.Reap)
+				_, err := daemon.PauseDuties(c.t.Context(), c.on.Metadata, time.Hour, "the invariants still see a lost object", keys.Reap)
 				must(c.t, err)
 				at := c.remove(orders)
 				time.Sleep(4 * time.Second) // A backup follows.

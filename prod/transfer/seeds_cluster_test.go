@@ -12,6 +12,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/client"
@@ -36,7 +37,7 @@ type seedCluster struct {
 }
 
 func newSeedCluster(c *steptest.Case) *seedCluster {
-	dials, call := daemon.DefaultDials(), steptest.Caller[core.Reply](c)
+	dials, call := shipped.Dials(), steptest.Caller[core.Reply](c)
 	c.Latency, dials.Shards = 0, 1
 	s := &seedCluster{Case: c, bucket: &memstores.Directory{Name: "std", Call: call, Objects: map[string]string{}}}
 	s.config = daemon.Config{
@@ -98,7 +99,7 @@ func (s *seedCluster) contents() map[Name]content {
 }
 
 func (s *seedCluster) holds() (all []daemon.Recovery) {
-	held, err := s.on.Holds(s.Context())
+	held, err := daemon.Holds(s.Context(), s.on.Buckets)
 	must(s, err)
 	for _, h := range held {
 		all = append(all, h.Recovery)
@@ -108,7 +109,7 @@ func (s *seedCluster) holds() (all []daemon.Recovery) {
 
 func (s *seedCluster) backUp() {
 	time.Sleep(time.Duration(s.config.Dials.AbsorbEvery+1000) * time.Millisecond)
-	_, err := s.on.BackUp(s.Context())
+	_, err := daemon.BackUp(s.Context(), s.on)
 	must(s, err)
 }
 

@@ -200,10 +200,10 @@ func (s *recoverySeed) repeatLate(o daemon.Recovery) {
 	ctx := s.Context()
 	s.repeat(o, false)
 	if steptest.Pick(s.Case, "the holds end", true, false) {
-		all, err := s.on.Holds(ctx)
+		all, err := daemon.Holds(ctx, s.on.Buckets)
 		must(s, err)
 		for _, h := range all {
-			must(s, s.on.EndHold(ctx, h))
+			must(s, daemon.EndHold(ctx, s.on.Buckets, h))
 		}
 	}
 	time.Sleep(time.Duration(2*s.config.Dials.Skew) * time.Millisecond) // By any clock, the results are older than the backup.

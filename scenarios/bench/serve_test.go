@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
+	"nova/internal/shipped"
 	"nova/internal/testkit/embeddedtest"
 	"nova/prod/api"
 	"nova/prod/client"
@@ -47,7 +48,7 @@ func newServed(b *testing.B) served {
 	}
 	stack := embeddedtest.Start(b, bucket, "nova-express")
 	config := daemon.Config{
-		Meta: etcd.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: daemon.DefaultDials(), Log: slog.New(slog.DiscardHandler),
+		Meta: etcd.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: shipped.Dials(), Log: slog.New(slog.DiscardHandler),
 		S3:      configOf(stack.S3),
 		Buckets: [core.Classes][]string{{bucket}, {"nova-express"}},
 	}
@@ -56,9 +57,9 @@ func newServed(b *testing.B) served {
 	on, err := daemon.Open(b.Context(), config)
 	must(err)
 	b.Cleanup(on.Close)
-	session, err := on.NewSession(nil)
+	session, err := daemon.NewSession(on, nil)
 	must(err)
-	star, err := on.StartStar(daemon.StarConfig{ID: "bench"})
+	star, err := daemon.StartStar(on, daemon.StarConfig{ID: "bench"})
 	must(err)
 	b.Cleanup(func() { star.Kill(); _ = session.Close(context.Background()) })
 	service := streams.New(session, func(core.Class) *daemon.Star { return star })

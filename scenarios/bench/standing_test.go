@@ -194,7 +194,7 @@ func (l *backlog) audit(b *testing.B, long time.Duration) (held float64) {
 	must(err)
 	defer on.Close()
 	l.ripen(b)
-	auditor, err := on.StartAuditor(daemon.AuditorConfig{ID: "bench"})
+	auditor, err := daemon.StartAuditor(on, daemon.AuditorConfig{ID: "bench"})
 	must(err)
 	for begun := time.Now(); time.Since(begun) < long; time.Sleep(10 * time.Millisecond) {
 		var m runtime.MemStats

@@ -15,6 +15,7 @@ import (
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/meta/etcd"
+	"nova/prod/star/records"
 	"nova/prod/store"
 	"nova/prod/store/dir"
 )
@@ -49,13 +50,13 @@ func TestAClockAYearAheadDeletesNothing(t *testing.T) {
 	cluster, err := daemon.Open(ctx, config)
 	must(t, err)
 	defer cluster.Close()
-	star, err := cluster.StartStar(daemon.StarConfig{ID: "star"})
+	star, err := daemon.StartStar(cluster, daemon.StarConfig{ID: "star"})
 	must(t, err)
 	defer star.Kill()
-	auditor, err := cluster.StartAuditor(daemon.AuditorConfig{ID: "auditor"})
+	auditor, err := daemon.StartAuditor(cluster, daemon.AuditorConfig{ID: "auditor"})
 	must(t, err)
 	defer auditor.Kill()
-	session, err := cluster.NewSession(nil)
+	session, err := daemon.NewSession(cluster, nil)
 	must(t, err)
 	defer func() { must(t, session.Close(ctx)) }()
 
@@ -75,14 +76,14 @@ func TestAClockAYearAheadDeletesNothing(t *testing.T) {
 
 	ahead.Store(365 * day)
 	await(t, "the auditor is held back", held.Load)
-	records := 0
-	count := func(*daemon.Record) error { records++; return nil }
+	theRecords := 0
+	count := func(*records.Record) error { theRecords++; return nil }
 	if _, err := session.Read(ctx, id, 0, 0, count); err == nil || !strings.Contains(err.Error(), "set the clocks") {
 		t.Errorf("a read of records that only look expired: %v", err)
 	}
 	ahead.Store(0)
 	_, err = session.Read(ctx, id, 0, 0, count)
-	if _, gone := os.Stat(settled[0]); err != nil || records != 1 || gone != nil {
-		t.Errorf("%d records are read: %v; their object: %v", records, err, gone)
+	if _, gone := os.Stat(settled[0]); err != nil || theRecords != 1 || gone != nil {
+		t.Errorf("%d records are read: %v; their object: %v", theRecords, err, gone)
 	}
 }

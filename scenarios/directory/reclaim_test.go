@@ -17,6 +17,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/verify"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/datadir"
@@ -213,7 +214,7 @@ func TestLeaksFailTheShippedScrubAndAreReclaimed(t *testing.T) {
 	l.operate(true, "nova reclaim", "why", leaks[0].key)
 
 	// A run that had passed everything before the leaks were found does not end the alert.
-	passed := daemon.VerifyPosition{Revision: 1}
+	passed := verify.Position{Revision: 1}
 	for i := range passed.Passed {
 		passed.Passed[i] = math.MaxUint64
 	}

@@ -139,7 +139,7 @@ func (r *run) takeObjects(from, to core.Store, prefix string, notes ...takenObje
 // invariants judge its work.
 func (r *run) giveAnotherHome() {
 	r.operate(func(c *daemon.Config) { c.Buckets[core.Standard] = []string{second, home} }, func(_ context.Context, c *daemon.Cluster) {
-		a, err := c.StartAuditor(daemon.AuditorConfig{ID: "auditor-0"})
+		a, err := daemon.StartAuditor(c, daemon.AuditorConfig{ID: "auditor-0"})
 		if err == nil {
 			time.Sleep(3 * time.Second)
 			a.Kill()
@@ -164,7 +164,7 @@ func (r *run) misplaceAndRepair() {
 		for try := range 8 {
 			r.net.faulty.Store(try < 2)
 			cut, cancel := context.WithTimeout(ctx, time.Duration(1+r.rng.IntN(300))*time.Millisecond<<(4*min(try, 2)))
-			report, err := c.RepairBuckets(cut, daemon.RepairOptions{})
+			report, err := daemon.RepairBuckets(cut, c, daemon.RepairOptions{})
 			if cancel(); try >= 2 && err == nil && report.Found == 0 {
 				return
 			}
@@ -180,7 +180,7 @@ func (r *run) misplaceAndRepair() {
 func (r *run) alternateOutages(f bucketFault) {
 	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
 		short := func() bool {
-			nodes, err := c.Nodes(ctx)
+			nodes, err := daemon.Nodes(ctx, c.Metadata)
 			return err != nil || slices.ContainsFunc(nodes, func(n daemon.Node) bool { return len(n.Replicas) < n.ConfiguredReplicas })
 		}
 		r.takeAway(second)
@@ -254,7 +254,7 @@ const deadStar = "c"
 // chain had it.
 func (r *run) loseSecondBucket() {
 	r.operate(nil, func(_ context.Context, c *daemon.Cluster) {
-		if star, err := c.StartStar(daemon.StarConfig{ID: deadStar}); err == nil {
+		if star, err := daemon.StartStar(c, daemon.StarConfig{ID: deadStar}); err == nil {
 			r.eventually("a star begins a chain", func() (begun bool) {
 				r.s.locked(func() { _, begun = r.s.world.Meta.Lookup(keys.Mint(deadStar, core.Standard)) })
 				return begun
@@ -282,10 +282,10 @@ func (r *run) decommission() {
 	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		s, err := c.NewSession(nil)
+		s, err := daemon.NewSession(c, nil)
 		done := false
 		if err == nil {
-			done, _, err = s.Decommission(ctx, admin.Order{Star: deadStar, Wait: true}, func(admin.Report) {})
+			done, _, err = daemon.Decommission(ctx, s.Cluster, admin.Order{Star: deadStar, Wait: true}, func(admin.Report) {})
 			err = errors.Join(err, s.Close(ctx))
 		}
 		if !done {

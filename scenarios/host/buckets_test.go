@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/admin"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/salvage"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -78,7 +79,7 @@ func TestRetiringTheOnlyBucketOfAChain(t *testing.T) {
 		r.takeAway("exp")
 		r.die(r.stars[1], starKilled)
 		got, err := retire(daemon.RetireOptions{Force: true})
-		if want := (daemon.LostRange{Basin: basin, Stream: "s", First: 2, Last: 4}); !errors.Is(err, daemon.ErrOnlyCopies) || got.Retired ||
+		if want := (salvage.Range{Basin: basin, Stream: "s", First: 2, Last: 4}); !errors.Is(err, daemon.ErrOnlyCopies) || got.Retired ||
 			len(got.Loss.Ranges) != 1 || got.Loss.Ranges[0] != want || len(got.Loss.Chains) != 1 {
 			t.Errorf("a bucket with only copies: %+v, %v", got, err)
 		}
@@ -91,10 +92,10 @@ func TestRetiringTheOnlyBucketOfAChain(t *testing.T) {
 		r.startProcesses()
 		add(1)
 		r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
-			session := must(c.NewSession(nil))
+			session := must(daemon.NewSession(c, nil))
 			defer func() { _ = session.Close(ctx) }()
 			r.eventually("the slots are listed as missing", func() bool {
-				accepted, err := session.AcceptLost(ctx, admin.Loss{})
+				accepted, err := daemon.AcceptLost(ctx, session, admin.Loss{})
 				return err == nil && len(accepted) > 0
 			})
 		})
@@ -180,7 +181,7 @@ func (r *run) restoreWithoutHome(t *testing.T) {
 		t.Error(err)
 	}
 	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
-		if _, err := c.RepairBuckets(ctx, daemon.RepairOptions{AcceptLoss: true}); !says(err, "bucket std does not answer") {
+		if _, err := daemon.RepairBuckets(ctx, c, daemon.RepairOptions{AcceptLoss: true}); !says(err, "bucket std does not answer") {
 			t.Errorf("a repair beside a silent bucket: %v", err)
 		}
 	})
@@ -188,7 +189,7 @@ func (r *run) restoreWithoutHome(t *testing.T) {
 		t.Error(err)
 	}
 	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
-		if got, err := c.RepairBuckets(ctx, daemon.RepairOptions{AcceptLoss: true}); err != nil || got.Loss.Records != 4 || got.Loss.Rebuilt != 3 {
+		if got, err := daemon.RepairBuckets(ctx, c, daemon.RepairOptions{AcceptLoss: true}); err != nil || got.Loss.Records != 4 || got.Loss.Rebuilt != 3 {
 			t.Errorf("the repair after the restore: %+v, %v", got, err)
 		}
 	})

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/ingest"
 )
 
 const (
@@ -54,7 +54,7 @@ func (l Life) runWithACrowd(n uint64) Report {
 	if n%2 == 1 { // Then readers lack only the memory for chunks, and fetch all of them.
 		s.answers, s.recent = 4<<20, 1
 	}
-	s.batch = daemon.BatchLimits{Slot: 128 << 10, PerSecond: s.batch.PerSecond}
+	s.batch = ingest.BatchLimits{Slot: 128 << 10, PerSecond: s.batch.PerSecond}
 	l.Dials = func(d *core.Dials) {
 		d.PartMax, d.OutputCap, d.SizeTrigger = 1<<20, 1<<20, 256<<10
 		d.AgeCap[core.Standard], d.SpreadSlots = 6000, 32

@@ -166,12 +166,12 @@ func TestCountingDoesNotWaitForEtcd(t *testing.T) {
 		u.create(ctx, &stream{number: 0, class: core.Standard})
 		c := r.open(ctx, &process{name: "watched"})
 		defer c.Close()
-		a, err := c.StartAuditor(daemon.AuditorConfig{ID: "watched"}) // only auditors tell a backlog
+		a, err := daemon.StartAuditor(c, daemon.AuditorConfig{ID: "watched"}) // only auditors tell a backlog
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer a.Kill()
-		metrics := daemon.Metrics(&daemon.Tally{}, c)
+		metrics := daemon.Metrics(&daemon.Counters{}, c)
 		took := func(what string, most time.Duration, do func()) {
 			r.net.begin(metastoreSilent, forGood)
 			end := time.AfterFunc(time.Minute, func() { r.net.endAll(metastoreSilent) })

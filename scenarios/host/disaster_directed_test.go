@@ -22,6 +22,7 @@ import (
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/meta"
+	"nova/prod/star/records"
 	"nova/sim/world"
 )
 
@@ -92,7 +93,7 @@ func TestALongCheckKeepsNoProcessFromStarting(t *testing.T) {
 		config.Dials.ScanPage = 1
 		before := must(daemon.Open(ctx, config))
 		full.Store(true)
-		must(before.BackUp(ctx))
+		must(daemon.BackUp(ctx, before))
 		before.Close()
 
 		within, cancel := context.WithTimeout(ctx, time.Minute)
@@ -106,7 +107,7 @@ func TestALongCheckKeepsNoProcessFromStarting(t *testing.T) {
 		if err := daemon.NewShutdown(c.Log).Ready(ctx, c); err == nil {
 			t.Error("the process is ready before the check has passed")
 		}
-		if _, err := c.BackUp(ctx); err != nil || within.Err() == nil {
+		if _, err := daemon.BackUp(ctx, c); err != nil || within.Err() == nil {
 			t.Errorf("the backup ends with %v; it has waited for the check: %v", err, within.Err() != nil)
 		}
 		if err := daemon.NewShutdown(c.Log).Ready(ctx, c); err != nil {
@@ -128,12 +129,12 @@ func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
 		}}
 		c := must(daemon.Open(ctx, config))
 		defer c.Close()
-		session := must(c.NewSession(nil))
+		session := must(daemon.NewSession(c, nil))
 		defer func() { _ = session.Close(ctx) }()                    // It holds no lease.
 		must(session.Commit(ctx, core.Put(keys.Basin("first"), ""))) // The snapshot has the term.
 		time.Sleep(time.Second)
 		r.s.locked(func() { snapshot.Store(at.unjudged.Clone()) })
-		if applied, err := session.Commit(ctx, core.Put(keys.Basin("undone"), "")); !errors.Is(err, daemon.ErrUndecided) {
+		if applied, err := session.Commit(ctx, core.Put(keys.Basin("undone"), "")); !errors.Is(err, records.ErrUndecided) {
 			t.Errorf("the change is answered with %v, %v", applied, err)
 		}
 		if applied, err := session.Commit(ctx, core.Put(keys.Basin("next"), "")); !applied {
@@ -170,7 +171,7 @@ func TestABackupWithSomeBucketsKeepsTheLayout(t *testing.T) {
 				return
 			}
 			c := must(daemon.Open(ctx, config))
-			must(c.BackUp(ctx))
+			must(daemon.BackUp(ctx, c))
 			c.Close()
 			r.s.locked(func() { at.unjudged = &world.World{} })
 			at.unjudged.Meta.KeepHistory(keptRevisions)
@@ -191,7 +192,7 @@ func TestErrorsNameTheStoresThatAreAway(t *testing.T) {
 	stopped(t, func(ctx context.Context, r *run, config daemon.Config, _ *metaAddress) {
 		c := must(daemon.Open(ctx, config))
 		defer c.Close()
-		session := must(c.NewSession(nil))
+		session := must(daemon.NewSession(c, nil))
 		defer func() { _ = session.Close(ctx) }() // It holds no lease.
 		r.net.begin(storeAway, time.Hour)
 		key := keys.Basin("unlogged")
@@ -226,8 +227,8 @@ func TestTheAgeOfBackups(t *testing.T) {
 		config.Dials.BackupEvery = 60_000
 		c := must(daemon.Open(ctx, config))
 		defer c.Close()
-		defer must(c.StartAuditor(daemon.AuditorConfig{ID: "idle"})).Kill()
-		metrics := daemon.Metrics(&daemon.Tally{}, c)
+		defer must(daemon.StartAuditor(c, daemon.AuditorConfig{ID: "idle"})).Kill()
+		metrics := daemon.Metrics(&daemon.Counters{}, c)
 		ageAfter := func(wait time.Duration) (seconds float64) { // 0: it is not reported
 			time.Sleep(wait)
 			w := httptest.NewRecorder()
@@ -240,7 +241,7 @@ func TestTheAgeOfBackups(t *testing.T) {
 		if age := ageAfter(20 * time.Second); !math.IsInf(age, 1) {
 			t.Errorf("without a backup the age is %v", age)
 		}
-		must(c.BackUp(ctx))
+		must(daemon.BackUp(ctx, c))
 		if age := ageAfter(20 * time.Second); age < 20 || age > 25 {
 			t.Errorf("20 seconds after a backup the age is %v", age)
 		}

@@ -16,6 +16,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
+	"nova/prod/auditlog"
 	"nova/prod/daemon"
 	"nova/prod/store"
 )
@@ -159,12 +160,12 @@ func TestAFailingPruneIsReported(t *testing.T) {
 		var log strings.Builder
 		config.Log = slog.New(slog.NewTextHandler(&log, nil))
 		c := must(daemon.Open(ctx, config))
-		auditor := must(c.StartAuditor(daemon.AuditorConfig{ID: "pruner"}))
+		auditor := must(daemon.StartAuditor(c, daemon.AuditorConfig{ID: "pruner"}))
 		for _, failing := range []bool{true, false} {
 			fails.Store(failing)
 			time.Sleep(30 * time.Second)
 			reported := false
-			for _, w := range must(c.Works(ctx)) {
+			for _, w := range must(auditlog.Works(ctx, c.Meta)) {
 				for _, f := range w.Failures {
 					reported = reported || strings.Contains(f.What, "not pruned")
 				}

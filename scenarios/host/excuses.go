@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/mirror"
 	"nova/prod/s2"
 )
@@ -201,5 +201,5 @@ func isFinding(err error) bool {
 		return !refusal.Retryable()
 	}
 	lost := errors.Is(err, mirror.ErrLoss) && !errors.Is(err, mirror.ErrRecentGap)
-	return lost || errors.Is(err, mirror.ErrTargetRefused) || errors.Is(err, mirror.ErrCopyVanished) || errors.Is(err, daemon.ErrSetBack)
+	return lost || errors.Is(err, mirror.ErrTargetRefused) || errors.Is(err, mirror.ErrCopyVanished) || errors.Is(err, gate.ErrSetBack)
 }

@@ -13,6 +13,7 @@ import (
 	"nova/prod/api"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 	"nova/prod/streams"
 )
 
@@ -100,7 +101,7 @@ func withReader(t *testing.T, moreSkew core.Ms, test func(r *run, session *daemo
 			t.Fatal(err)
 		}
 		defer c.Close()
-		session, err := c.NewSession(nil)
+		session, err := daemon.NewSession(c, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +116,7 @@ func TestASlowReaderSeesALongerPolicy(t *testing.T) {
 	tier.Computing(t)
 	withReader(t, 0, func(_ *run, session *daemon.Session, id uint64, _ *atomic.Int64) {
 		ctx, service := context.Background(), streams.New(session, nil)
-		next, err := session.Read(ctx, id, 0, 0, func(*daemon.Record) error {
+		next, err := session.Read(ctx, id, 0, 0, func(*records.Record) error {
 			_, err := service.ChangeStream(ctx, api.Address{Basin: basin, Stream: "s"}, func(c s2.StreamConfig) (s2.StreamConfig, error) {
 				c.RetentionPolicy = &s2.RetentionPolicy{AgeSecs: 3600}
 				return c, nil
@@ -133,7 +134,7 @@ func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
 	tier.Computing(t)
 	withReader(t, 14_000, func(_ *run, session *daemon.Session, id uint64, ahead *atomic.Int64) {
 		ctx := context.Background()
-		slowly := func(*daemon.Record) error {
+		slowly := func(*records.Record) error {
 			time.Sleep(pastPolicy)
 			return nil
 		}
@@ -143,7 +144,7 @@ func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
 			t.Errorf("by a clock that is ahead: %v", err)
 		}
 		ahead.Store(pastPolicy.Milliseconds())
-		if next, err := session.Read(ctx, id, 0, 0, func(*daemon.Record) error { return nil }); next != 2 || err != nil {
+		if next, err := session.Read(ctx, id, 0, 0, func(*records.Record) error { return nil }); next != 2 || err != nil {
 			t.Errorf("with an allowed lead, a reader has come to %d: %v", next, err)
 		}
 		ahead.Store(0)
@@ -163,7 +164,7 @@ func TestAPageThatIsReadAgainHidesExpiredRecords(t *testing.T) {
 		for _, want := range []int{2, 0} {
 			time.Sleep(pastPolicy / 2)
 			got := 0
-			_, err := session.ReadPage(context.Background(), id, 0, 2, daemon.Page{Records: 2}, func(*daemon.Record) error {
+			_, err := session.ReadPage(context.Background(), id, 0, 2, daemon.Page{Records: 2}, func(*records.Record) error {
 				got++
 				return nil
 			})

@@ -49,7 +49,7 @@ func (o *repairer) dropSlots() command {
 	list := o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
 		defer o.disturbWithin(0, 60*time.Millisecond)()
 		before := o.dropped()
-		got, err := c.Dropped(ctx)
+		got, err := daemon.Dropped(ctx, c)
 		if err != nil {
 			return err
 		}

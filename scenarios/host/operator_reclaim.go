@@ -12,6 +12,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/internal/testkit/memstores"
+	"nova/prod/admin/verify"
 	"nova/prod/daemon"
 	"nova/sim/checks"
 	"nova/sim/world"
@@ -65,14 +66,14 @@ func (o *repairer) leak() command {
 	return o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
 		if reports { // As the scrub does.
 			reports = false
-			if _, err := c.Verify(ctx, daemon.VerifyOptions{Quick: true, Report: true, Again: 1}); err != nil {
+			if _, err := daemon.Verify(ctx, c, verify.Options{Quick: true, Report: true, Again: 1}); err != nil {
 				return err
 			}
 		}
 		defer o.disturbWithin(4*time.Second, 5*time.Second)() // It judges leaks after two pauses.
 		for _, dryRun := range []bool{true, false}[min(o.draw.IntN(4), 1):] {
 			onlyDry = onlyDry && dryRun
-			got, err := c.Reclaim(ctx, daemon.ReclaimOptions{DryRun: dryRun})
+			got, err := daemon.Reclaim(ctx, c, daemon.ReclaimOptions{DryRun: dryRun})
 			if o.judgeTaken(got, leaks, onlyDry); err != nil {
 				return err
 			}
@@ -80,7 +81,7 @@ func (o *repairer) leak() command {
 				return err
 			}
 		}
-		recorded, err := c.Violations(ctx)
+		recorded, err := daemon.RecordedViolations(ctx, c.Metadata)
 		if err != nil {
 			return err
 		}
@@ -106,7 +107,7 @@ func (o *repairer) reclaimWithoutCopies(leaks []leak) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	err := o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
-		got, err := c.Reclaim(ctx, daemon.ReclaimOptions{})
+		got, err := daemon.Reclaim(ctx, c, daemon.ReclaimOptions{})
 		o.judgeTaken(got, leaks, false)
 		return err
 	})(ctx, p)

@@ -29,7 +29,7 @@ func (o *operation) entries() (all []format.Entry) {
 
 func (o *operation) pause(lasts time.Duration) {
 	o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
-		must(c.PauseDuties(ctx, lasts, "rebuild", keys.Denorm, keys.TrimCheck, keys.Reap, keys.Orphan))
+		must(daemon.PauseDuties(ctx, c.Metadata, lasts, "rebuild", keys.Denorm, keys.TrimCheck, keys.Reap, keys.Orphan))
 	})
 }
 
@@ -67,7 +67,7 @@ func (o *operation) lose(object keys.Settled) (end func()) {
 // scrub has the stream's damage recorded, and returns how many records have no intact copy.
 func (o *operation) scrub(ctx context.Context, c *daemon.Cluster) (missing uint64, err error) {
 	var found daemon.Scrubbed
-	err = c.Scrub(ctx, daemon.ScrubOptions{Basin: basin, Stream: "numbers", Report: true}, &found)
+	err = daemon.Scrub(ctx, c, daemon.ScrubOptions{Basin: basin, Stream: "numbers", Report: true}, &found)
 	if found.Unchecked+found.Unrecorded > 0 {
 		err = errors.Join(err, errors.New("the scrub is incomplete"))
 	}
@@ -97,7 +97,7 @@ func (o *operation) rebuild() {
 	var said daemon.Repaired
 	o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
 		missing := must(o.scrub(ctx, c))
-		said = must(c.RepairBuckets(ctx, daemon.RepairOptions{Rebuild: true, DryRun: true}))
+		said = must(daemon.RepairBuckets(ctx, c, daemon.RepairOptions{Rebuild: true, DryRun: true}))
 		if missing == 0 || said.Loss.Records > uncopied || said.Loss.Records+said.Loss.Rebuilt != missing || said.Refusal != "" {
 			o.t.Errorf("%d records are missing, %d have no slot, and a dry run says %+v", missing, uncopied, said)
 		}
@@ -106,7 +106,7 @@ func (o *operation) rebuild() {
 		o.persist("a rebuild", o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
 			_, err := o.scrub(ctx, c)
 			if err == nil {
-				_, err = c.RepairBuckets(ctx, daemon.RepairOptions{Rebuild: true})
+				_, err = daemon.RepairBuckets(ctx, c, daemon.RepairOptions{Rebuild: true})
 			}
 			return err
 		}))
@@ -139,7 +139,7 @@ func (o *operation) rebuildBeyondThePause() {
 	}()
 	err := o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
 		must(o.scrub(ctx, c))
-		_, err := c.RepairBuckets(ctx, daemon.RepairOptions{Rebuild: true})
+		_, err := daemon.RepairBuckets(ctx, c, daemon.RepairOptions{Rebuild: true})
 		return err
 	})(ctx, p)
 	o.log.Info("a stalled rebuild has ended", "stall", stall, "err", err)
@@ -192,8 +192,8 @@ func (o *operation) accept(want uint64) {
 	}
 	o.amidHavoc(func() {
 		o.persist("accepting a loss", o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
-			s := must(c.NewSession(nil))
-			_, err := s.AcceptLost(ctx, admin.Loss{})
+			s := must(daemon.NewSession(c, nil))
+			_, err := daemon.AcceptLost(ctx, s, admin.Loss{})
 			missing, unscrubbed := o.scrub(ctx, c)
 			if missing > 0 {
 				err = errors.Join(err, fmt.Errorf("%d records are still missing", missing))

@@ -184,7 +184,7 @@ func (o *repairer) park() command {
 		defer o.disturbWithin(0, 40*time.Millisecond)()
 		var listed []daemon.ParkedMarker
 		duty, before := pick(o.draw, "", queue.String(), keys.Denorm.String()), o.rowsUnder("park/")
-		if err := c.Parked(ctx, duty, func(m daemon.ParkedMarker) error {
+		if err := daemon.Parked(ctx, c.Metadata, duty, func(m daemon.ParkedMarker) error {
 			m.Bytes = 0
 			listed = append(listed, m)
 			return nil
@@ -196,11 +196,11 @@ func (o *repairer) park() command {
 		o.require(!stays || duty != "" || len(listed) == len(before), "%d rows are parked, and the list is %+v", len(before), listed)
 
 		order := pick(o.draw, admin.Unparking{}, admin.Unparking{Key: want[0].Key}, admin.Unparking{OneQueue: true, Queue: queue})
-		session, err := c.NewSession(nil)
+		session, err := daemon.NewSession(c, nil)
 		if err != nil {
 			return err
 		}
-		got, err := session.Unpark(ctx, order)
+		got, err := daemon.Unpark(ctx, session.Cluster, order)
 		if err = errors.Join(err, session.Close(ctx)); err != nil {
 			return err
 		}
@@ -243,7 +243,7 @@ func (o *repairer) fileIncidents() command {
 			o.s.locked(func() { o.s.beside.Bucket(store).Remove(folder + want[0].Name) })
 		}).Stop()
 		defer o.disturbWithin(0, 60*time.Millisecond)()
-		got, err := c.IncidentFiles(ctx)
+		got, err := daemon.IncidentFiles(ctx, c.Buckets)
 		o.require(err != nil || slices.Equal(got, want) || slices.Equal(got, want[1:]), "the incident files are %v, and the operator gets %v", want, got)
 		return err
 	})

@@ -17,6 +17,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/salvage"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -66,7 +67,7 @@ func (o *operation) pauseDuringAnOutage() {
 	const outage = 3 * time.Second
 	o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
 		o.net.begin(storeAway, outage)
-		key := keys.PauseObject(keys.GC, must(c.PauseDuties(ctx, time.Minute, "outage", keys.GC)))
+		key := keys.PauseObject(keys.GC, must(daemon.PauseDuties(ctx, c.Metadata, time.Minute, "outage", keys.GC)))
 		time.Sleep(outage)
 		o.eventually("a pause has its copy", func() (found bool) {
 			o.s.locked(func() {
@@ -77,7 +78,7 @@ func (o *operation) pauseDuringAnOutage() {
 			})
 			return found
 		})
-		if err := c.ResumeDuties(ctx, keys.GC); err != nil {
+		if err := daemon.ResumeDuties(ctx, c.Metadata, keys.GC); err != nil {
 			o.t.Error(err)
 		}
 	})
@@ -201,7 +202,7 @@ func (o *operation) retireBesideADeadStar() {
 	}
 	options := daemon.RetireOptions{Bucket: second, Force: true}
 	said := o.dryRun(options)
-	if !slices.ContainsFunc(said.Loss.Ranges, func(r daemon.LostRange) bool { return r.First <= record && record <= r.Last }) {
+	if !slices.ContainsFunc(said.Loss.Ranges, func(r salvage.Range) bool { return r.First <= record && record <= r.Last }) {
 		o.t.Errorf("only the second bucket has record %d, and a dry run says %+v", record, said)
 	}
 	o.persist("a retirement that must be refused", func(ctx context.Context, p *process) error {

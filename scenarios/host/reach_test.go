@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/keys"
-	"nova/prod/daemon"
 )
 
 func TestAFaultExcusesOnlyWhatItCanHaveFailed(t *testing.T) {
@@ -80,7 +80,7 @@ func TestAFaultExcusesOnlyWhatItCanHaveFailed(t *testing.T) {
 			t.Errorf("%s: %d uses are counted, want %d", name, uses[failedRequest], len(c.excused))
 		}
 	}
-	if got := nodeOf(daemon.ReplaceableName + "-b-standard"); got != "b" {
+	if got := nodeOf(backup.ReplaceableName + "-b-standard"); got != "b" {
 		t.Errorf("a replaceable star of b is at %q", got)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"nova/core/admin"
 	"nova/core/format"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/salvage"
 	"nova/prod/client"
 	"nova/prod/daemon"
 	"nova/prod/s2"
@@ -66,11 +67,11 @@ func withLostObject(t *testing.T, test func(*rebuilding)) {
 	})
 }
 
-func (r *rebuilding) repair(o daemon.RepairOptions) (loss daemon.BucketLoss, err error) {
+func (r *rebuilding) repair(o daemon.RepairOptions) (loss salvage.Loss, err error) {
 	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
 		var got daemon.Repaired
 		o.Rebuild = true
-		got, err = c.RepairBuckets(ctx, o)
+		got, err = daemon.RepairBuckets(ctx, c, o)
 		loss = got.Loss
 	})
 	return loss, err
@@ -147,7 +148,7 @@ func TestAScrubEndsAtAStreamWhoseLastRecordIsLost(t *testing.T) {
 			defer o.lose(object)()
 			o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
 				must(o.scrub(ctx, c))
-				must(c.RepairBuckets(ctx, daemon.RepairOptions{Rebuild: true}))
+				must(daemon.RepairBuckets(ctx, c, daemon.RepairOptions{Rebuild: true}))
 			})
 			o.pause(time.Second)
 			o.mayLose(1, 2)

@@ -101,7 +101,7 @@ func expectOneProblem(t *testing.T, config daemon.Config, about string) {
 		return
 	}
 	defer on.Close()
-	if v, err := on.VerifyBackups(context.Background()); len(v.Problems) != 1 || !strings.Contains(v.Problems[0], about) {
+	if v, err := daemon.VerifyBackups(context.Background(), on); len(v.Problems) != 1 || !strings.Contains(v.Problems[0], about) {
 		t.Errorf("nova backup verify: %+v, %v", v, err)
 	}
 }
@@ -176,7 +176,7 @@ func expectNoChangeAfter(t *testing.T, replace func(clusterRow string) core.Op) 
 		if err != nil {
 			panic(err)
 		}
-		session, err := cluster.NewSession(nil)
+		session, err := daemon.NewSession(cluster, nil)
 		if err != nil {
 			panic(err)
 		}

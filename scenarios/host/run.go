@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/prod/api"
 	"nova/prod/budget"
 	"nova/prod/daemon"
@@ -209,7 +210,7 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 	roles.TenantLimits = r.shape.tenants
 	name := n.name
 	if r.shape.takesOver && !p.isPlain {
-		name = daemon.ReplaceableName + "-" + name
+		name = backup.ReplaceableName + "-" + name
 	}
 	for _, class := range n.class {
 		roles.Stars = append(roles.Stars, daemon.StarConfig{ID: name + "-" + class.String(), Class: class, Batch: r.shape.batch})
@@ -279,7 +280,7 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *serve
 	r.net.end(earlier...)
 	p.serves.Store(true)
 	defer func() {
-		if jobs := parts.Tally.Objections.Load(); jobs > 0 {
+		if jobs := parts.Counters.Objections.Load(); jobs > 0 {
 			r.s.blame(fmt.Sprintf("the guard of %s has objected to %d jobs, which the log names", p.name, jobs))
 		}
 	}()

@@ -13,7 +13,9 @@ import (
 	"nova/core"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/verify"
 	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/store"
 )
 
@@ -112,7 +114,7 @@ func TestAServerThatIsReplacedWhileItStopsSucceeds(t *testing.T) {
 			old := d.current
 			d.strikesRestorer.Store(new(func(*node) { old.node.down.Store(true); d.die(old.node, starRestarted) }))
 			d.launch(d.spare()[0], nil)
-			if d.expectOneServer(takenOverWithin); !errors.Is(old.ended, daemon.ErrSuperseded) { // serveOnce judges its exit.
+			if d.expectOneServer(takenOverWithin); !errors.Is(old.ended, gate.ErrSuperseded) { // serveOnce judges its exit.
 				t.Errorf("the old server's stars have not noticed the restore: %v", old.ended)
 			}
 		})
@@ -125,8 +127,8 @@ func TestVerifyRefusesToJudgeWithoutABucket(t *testing.T) {
 		return withAServer(l, func(d *deploys) {
 			forget := func(c *daemon.Config) { c.Buckets[core.Express] = c.Buckets[core.Standard] }
 			d.operate(forget, func(ctx context.Context, c *daemon.Cluster) {
-				_, unverified := c.Verify(ctx, daemon.VerifyOptions{})
-				for _, err := range []error{unverified, c.Scrub(ctx, daemon.ScrubOptions{}, new(daemon.Scrubbed))} {
+				_, unverified := daemon.Verify(ctx, c, verify.Options{})
+				for _, err := range []error{unverified, daemon.Scrub(ctx, c, daemon.ScrubOptions{}, new(daemon.Scrubbed))} {
 					if err == nil || !strings.Contains(err.Error(), "also has the bucket exp") {
 						t.Errorf("without the express bucket: %v", err)
 					}

@@ -74,7 +74,7 @@ func (d *deploys) setFormat(at *metaAddress, v format.Version) {
 	config.Meta = d.s.database(d.net, p, at)
 	c := must(daemon.Open(ctx, config))
 	defer c.Close()
-	session, endpoint := must(c.NewSession(nil)), must(store.Connect(config.S3))
+	session, endpoint := must(daemon.NewSession(c, nil)), must(store.Connect(config.S3))
 	defer endpoint.Close()
 	m := c.Identity()
 	if m.Upgrade = (format.Upgrade{}); v > format.Format1 {

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/shipped"
 	"nova/prod/api"
 	"nova/prod/budget"
 	"nova/prod/daemon"
+	"nova/prod/star/ingest"
 )
 
 func newRand(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, stream)) }
@@ -44,12 +46,12 @@ type shape struct {
 	encrypted        bool // the basin of the topics has a cipher, and users send a key
 	onUse            bool // the basin of the topics creates a stream at its first append or read
 	staging          bool // auditors keep slots on a bad disk
-	absorbsAsShipped bool // stars absorb by daemon.DefaultDials
-	shippedDials     bool // all dials are daemon.DefaultDials
+	absorbsAsShipped bool // stars absorb by shipped.Dials
+	shippedDials     bool // all dials are shipped.Dials
 	together         bool // see server.Roles
 	shutdownDelay    time.Duration
 	skew             core.Ms // between the clocks of two processes, at most
-	batch            daemon.BatchLimits
+	batch            ingest.BatchLimits
 	tenants          api.TenantLimits
 
 	process      int64 // bytes that a process divides among its pools; 0 is the default
@@ -73,7 +75,7 @@ func drawShape(seed uint64) shape {
 		tokens: pick(rng, false, true), cache: pick(rng, false, false, true),
 		encrypted: seed%7 < 2, unprobed: seed%20 != 19,
 		skew: pick[core.Ms](rng, 0, 40, maxSkew),
-		batch: daemon.BatchLimits{
+		batch: ingest.BatchLimits{
 			Slot: pick[int64](rng, 0, 0, 600, 4<<10), Buffered: pick[int64](rng, 0, 0, 2<<10, 16<<10),
 			Flying: pick(rng, 0, 0, 1, 2), PerSecond: pick(rng, 0, 20, 40), Linger: pick(rng, 0, time.Millisecond),
 		},
@@ -107,7 +109,7 @@ func (s *shape) adjust(d *core.Dials) {
 	shrink(&d.DeleteBatch, s.deleteBatch)
 	shrink(&d.ManySlots, s.manySlots)
 	if s.absorbsAsShipped {
-		shipped := daemon.DefaultDials()
+		shipped := shipped.Dials()
 		d.AbsorbEvery, d.SettleBatch = shipped.AbsorbEvery, shipped.SettleBatch
 	} else if s.absorbRate > 0 {
 		d.AbsorbRate, d.AbsorbAtMost, d.SettleBatch, d.BacklogSlots = s.absorbRate, 1000, 4, 64

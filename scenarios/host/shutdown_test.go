@@ -37,7 +37,7 @@ func TestAStarEndsAfterItsPolls(t *testing.T) {
 			}
 		}), nil))
 		c := must(daemon.Open(context.Background(), config))
-		star := must(c.StartStar(daemon.StarConfig{ID: "a-standard"}))
+		star := must(daemon.StartStar(c, daemon.StarConfig{ID: "a-standard"}))
 		<-polling
 		if star.Kill(); !polled.Load() {
 			t.Error("the star has ended, and one of its polls still runs")

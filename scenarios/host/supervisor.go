@@ -15,6 +15,7 @@ import (
 	"nova/core/restore"
 	"nova/prod/api"
 	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/meta"
 	"nova/prod/server"
 	"nova/sim/world"
@@ -242,7 +243,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	}
 	err := server.Run(life)
 	if life.Err() != nil {
-		if errors.Is(err, daemon.ErrSuperseded) && errors.Is(err, p.ended) {
+		if errors.Is(err, gate.ErrSuperseded) && errors.Is(err, p.ended) {
 			r.s.blame(fmt.Sprintf("server %s is replaced while it stops, and fails: %v", p.name, err))
 		}
 		return nil

@@ -263,7 +263,7 @@ func (o *tenantsUndo) holds() (own []daemon.Held) {
 			return false
 		}
 		defer buckets.Close()
-		all, err := buckets.Holds(context.Background())
+		all, err := daemon.Holds(context.Background(), buckets)
 		for _, h := range all {
 			if h.Basin == tenantsBasin {
 				own = append(own, h)

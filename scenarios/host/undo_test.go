@@ -151,7 +151,7 @@ func (r *run) backupsOf(t *testing.T) int {
 		return 0
 	}
 	defer on.Close()
-	all, _ := on.Backups(context.Background()) // After an error there are too few.
+	all, _ := daemon.Backups(context.Background(), on) // After an error there are too few.
 	return len(all)
 }
 

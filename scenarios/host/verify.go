@@ -11,6 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/plan"
+	"nova/prod/admin/verify"
 	"nova/prod/daemon"
 	"nova/sim/world"
 )
@@ -21,10 +22,10 @@ func (r *run) verify() {
 	r.operate(func(c *daemon.Config) { c.Unprobed = true }, func(ctx context.Context, c *daemon.Cluster) {
 		r.compareVerdicts(ctx, c)
 		var found daemon.Scrubbed
-		if err := c.Scrub(ctx, daemon.ScrubOptions{}, &found); err != nil || !found.Intact() {
+		if err := daemon.Scrub(ctx, c, daemon.ScrubOptions{}, &found); err != nil || !found.Intact() {
 			r.s.blame(fmt.Sprintf("nothing is lost, and a scrub finds %+v: %v", found, err))
 		}
-		if got, err := c.VerifyBackups(ctx); err != nil || len(got.Problems) > 0 {
+		if got, err := daemon.VerifyBackups(ctx, c.Buckets); err != nil || len(got.Problems) > 0 {
 			r.s.blame(fmt.Sprintf("the backups have problems: %q, %v", got.Problems, err))
 		}
 		if r.rng.IntN(2) == 0 && !r.net.allows(noLossToVerify, r.lossAccepted || r.directory != nil) {
@@ -34,7 +35,7 @@ func (r *run) verify() {
 }
 
 func (r *run) compareVerdicts(ctx context.Context, c *daemon.Cluster) {
-	got, err := c.Verify(ctx, daemon.VerifyOptions{Again: time.Millisecond})
+	got, err := daemon.Verify(ctx, c, verify.Options{Again: time.Millisecond})
 	r.s.locked(func() {
 		all, snapshot := storesOf(r.shape.buckets), r.s.snapshot()
 		want := law.JudgeOf(snapshot, &r.dials, &all, r.s.world.Checksum).Check()
@@ -77,7 +78,7 @@ func (r *run) verifyALoss(ctx context.Context, c *daemon.Cluster) {
 		return
 	}
 	var found daemon.Scrubbed
-	if err := c.Scrub(ctx, daemon.ScrubOptions{}, &found); err != nil || found.Intact() || len(found.Missing) == 0 {
+	if err := daemon.Scrub(ctx, c, daemon.ScrubOptions{}, &found); err != nil || found.Intact() || len(found.Missing) == 0 {
 		r.s.blame(fmt.Sprintf("%s is lost or damaged, and a scrub finds %+v: %v", e.object, found, err))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/verify"
 	"nova/prod/daemon"
 	"nova/sim/world"
 )
@@ -27,7 +28,7 @@ func TestAScrubAfterARestoreMissesNothing(t *testing.T) {
 		c := must(daemon.Open(ctx, config))
 		defer c.Close()
 		var found daemon.Scrubbed
-		if err := c.Scrub(ctx, daemon.ScrubOptions{}, &found); err != nil || len(found.Copies) > 0 {
+		if err := daemon.Scrub(ctx, c, daemon.ScrubOptions{}, &found); err != nil || len(found.Copies) > 0 {
 			t.Errorf("the scrub finds %+v, %v", found.Copies, err)
 		}
 	})
@@ -39,11 +40,11 @@ func TestVerifyReportsTwoHistories(t *testing.T) {
 	stopped(t, func(ctx context.Context, _ *run, config daemon.Config, _ *metaAddress) {
 		c := must(daemon.Open(ctx, config))
 		defer c.Close()
-		session := must(c.NewSession(nil))
+		session := must(daemon.NewSession(c, nil))
 		defer func() { _ = session.Close(ctx) }() // It holds no lease.
 		for i, name := range []string{"alice", "bob"} {
 			must(session.Commit(ctx, core.Put(keys.Stream(7), format.Stream{Bucket: "b", Name: name, Birth: core.Ms(i)}.Encode())))
-			v := must(c.Verify(ctx, daemon.VerifyOptions{Quick: true}))
+			v := must(daemon.Verify(ctx, c, verify.Options{Quick: true}))
 			reported := slices.ContainsFunc(v.Breaches, func(b law.Breach) bool { return strings.Contains(b.What, "two copies of the metastore") })
 			if reported != (i == 1) {
 				t.Errorf("after %s, verify finds %v", name, v.Breaches)

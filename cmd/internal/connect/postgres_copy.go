@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/meta/postgres"
 )
 
@@ -51,7 +52,7 @@ func refuseIfRunningElsewhere(ctx context.Context, cfg daemon.Config, db *postgr
 	if err := daemon.CheckBucket(ctx, cfg, m, ""); err != nil {
 		return err
 	}
-	if err := daemon.CheckMetastore(ctx, cfg); errors.Is(err, daemon.ErrSetBack) || errors.Is(err, daemon.ErrSuperseded) {
+	if err := daemon.CheckMetastore(ctx, cfg); errors.Is(err, gate.ErrSetBack) || errors.Is(err, gate.ErrSuperseded) {
 		return err // An outdated database need not wait for its refusal.
 	}
 	cfg.Log.Warn("the database may have been copied or moved: asking through the bucket whether the cluster runs on another")

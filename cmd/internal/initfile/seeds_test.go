@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
+	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/api"
@@ -40,7 +41,7 @@ func must(t failer, err error) {
 
 // newCluster opens a new cluster on stores in memory.
 func newCluster(t failer, call memstores.Caller) *daemon.Cluster {
-	dials := daemon.DefaultDials()
+	dials := shipped.Dials()
 	dials.Shards = 1
 	config := daemon.Config{
 		Meta: memstores.NewTable(&dials, call), Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
@@ -56,7 +57,7 @@ func newCluster(t failer, call memstores.Caller) *daemon.Cluster {
 
 // newService returns the service of a server that has just started. star may be nil.
 func newService(t failer, cluster *daemon.Cluster, star *daemon.Star) (_ *streams.Service, stop func()) {
-	session, err := cluster.NewSession(nil)
+	session, err := daemon.NewSession(cluster, nil)
 	must(t, err)
 	service := streams.New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
 	return service, func() { must(t, session.Close(t.Context())) }
@@ -71,7 +72,7 @@ func TestARestartDropsNoRecord(t *testing.T) {
 			return effect(), nil
 		})
 		defer cluster.Close()
-		star, err := cluster.StartStar(daemon.StarConfig{ID: "star", URL: "http://star"})
+		star, err := daemon.StartStar(cluster, daemon.StarConfig{ID: "star", URL: "http://star"})
 		must(t, err)
 		defer star.Kill()
 		ctx, at := t.Context(), api.Address{Basin: someBasin, Stream: "s"}

@@ -15,7 +15,7 @@ import (
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/pgtest"
 	"nova/internal/testkit/poll"
-	"nova/prod/daemon"
+	"nova/prod/admin/verify"
 )
 
 // The commits of the releases.
@@ -126,10 +126,10 @@ func (d *dev) operate(args ...string) *exec.Cmd {
 }
 
 // drain waits until the given queues are empty. Every invariant must hold meanwhile.
-func (d *dev) drain(queues ...string) (last daemon.Standing) {
+func (d *dev) drain(queues ...string) (last verify.Standing) {
 	d.t.Helper()
 	eventually(d.t, func() error {
-		var verdict struct{ Standing daemon.Standing }
+		var verdict struct{ Standing verify.Standing }
 		must(d.t, json.Unmarshal([]byte(output(d.t, d.operate("verify", "--json"))), &verdict))
 		if last = verdict.Standing; slices.ContainsFunc(queues, func(q string) bool { return last.Markers[q] > 0 }) {
 			return fmt.Errorf("markers remain: %v", last.Markers)

@@ -15,6 +15,7 @@ import (
 	"nova/core"
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
+	"nova/prod/gate"
 	"nova/prod/meta/etcd"
 )
 
@@ -78,7 +79,7 @@ func TestASnapshotIsRefusedOnceOldObjectsAreDeleted(t *testing.T) {
 			}
 			refusal := snapshot.upgrade()
 			for _, err := range []error{refusal, snapshot.upgradeAcceptingLoss()} {
-				if !errors.Is(err, daemon.ErrSetBack) {
+				if !errors.Is(err, gate.ErrSetBack) {
 					t.Fatalf("on the snapshot: %v", err)
 				}
 			}
@@ -98,7 +99,7 @@ func killAndSetBack(t *testing.T) {
 			snapshot := f.copyEtcd()
 			killed = f.upgradeUntil(n, f.options())
 			err := snapshot.upgradeAcceptingLoss()
-			if errors.Is(err, daemon.ErrSetBack) {
+			if errors.Is(err, gate.ErrSetBack) {
 				f.checkRestorable(err)
 				return
 			}
@@ -130,7 +131,7 @@ func TestAnOvertakenMigrationKeepsTheCopies(t *testing.T) {
 	dials.Shards = f.config.Dials.Shards
 	f.config.Dials = dials
 	winner, err := f.overtake("read the copies back", f.copyEtcd)
-	if !errors.Is(err, daemon.ErrSetBack) {
+	if !errors.Is(err, gate.ErrSetBack) {
 		t.Errorf("the slower run: %v", err)
 	}
 	winner.checkMigrated()
@@ -142,7 +143,7 @@ func TestAMigrationOvertakenByASnapshotIsRefused(t *testing.T) {
 	f := openFixture(t, release0)
 	snapshot := f.copyEtcd()
 	_, err := f.overtake("copy the streams", func() *fixture { return snapshot })
-	if !errors.Is(err, daemon.ErrSetBack) {
+	if !errors.Is(err, gate.ErrSetBack) {
 		t.Fatalf("the slower run: %v", err)
 	}
 	snapshot.checkMigrated()

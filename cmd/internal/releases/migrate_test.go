@@ -29,6 +29,7 @@ import (
 	"nova/internal/testkit/tier"
 	"nova/prod/daemon"
 	"nova/prod/meta"
+	"nova/prod/star/records"
 )
 
 var killEvery = flag.Int64("kill-every", 19, "kill the migration before every nth write")
@@ -174,7 +175,7 @@ func TestALossNeedsTheOperator(t *testing.T) {
 	o.AcceptLost = true
 	must(t, upgrade.Run(t.Context(), f.config, o))
 	_, session := f.open()
-	if _, err := f.read(session, f.Streams[0]); daemon.Reason(err) != serve.Lost {
+	if _, err := f.read(session, f.Streams[0]); records.Reason(err) != serve.Lost {
 		t.Errorf("a read of lost records: %v", err)
 	}
 	f.Streams[0].First = 6 // The records in slots remain.

@@ -12,11 +12,13 @@ import (
 	"nova/cmd/internal/upgrade"
 	"nova/cmd/nova/demo"
 	"nova/internal/format0"
+	"nova/prod/admin/verify"
 	"nova/prod/daemon"
 	"nova/prod/datadir"
 	"nova/prod/embedded"
 	"nova/prod/meta/pebble"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 // fixture is the stores of a fixture, running in this process. Only one runs at a time.
@@ -79,10 +81,10 @@ func (f *fixture) upgrade() error { return upgrade.Run(f.t.Context(), f.config, 
 
 func (f *fixture) open() (*daemon.Cluster, *daemon.Session) {
 	config := f.config
-	config.Looks = true
+	config.ReadOnly = true
 	c, err := daemon.Open(f.t.Context(), config)
 	must(f.t, err)
-	s, err := c.NewSession(nil)
+	s, err := daemon.NewSession(c, nil)
 	must(f.t, err)
 	f.t.Cleanup(func() { must(f.t, s.Close(context.Background())); c.Close() })
 	return c, s
@@ -91,7 +93,7 @@ func (f *fixture) open() (*daemon.Cluster, *daemon.Session) {
 func (f *fixture) read(session *daemon.Session, s *stream) (got []s2.SequencedRecord, err error) {
 	id, err := session.Lookup(f.t.Context(), format0.Basin(s.Bucket), s.Name)
 	must(f.t, err)
-	_, err = session.Read(f.t.Context(), id, s.First, 0, func(r *daemon.Record) error { got = append(got, r.Decode()); return nil })
+	_, err = session.Read(f.t.Context(), id, s.First, 0, func(r *records.Record) error { got = append(got, r.Decode()); return nil })
 	return got, err
 }
 
@@ -103,7 +105,7 @@ func (f *fixture) checkMigrated() {
 		must(f.t, err)
 		s.check(f.t, got)
 	}
-	v, err := c.Verify(f.t.Context(), daemon.VerifyOptions{})
+	v, err := daemon.Verify(f.t.Context(), c, verify.Options{})
 	must(f.t, err)
 	if old := oldObjects(f.t, f.dir); !v.OK || old != nil || !c.Identity().IsCurrent() {
 		f.t.Errorf("violations %v, old objects %q, %+v", v.Breaches, old, c.Identity().Upgrade)

@@ -14,6 +14,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/loads"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/verify"
 	"nova/prod/daemon"
 	"nova/prod/s2"
 )
@@ -32,7 +33,7 @@ func TestDrawnLoads(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := runLoad(t, load, scale)
 			s.report()
-			if verdict, err := s.on.Verify(t.Context(), daemon.VerifyOptions{}); err != nil || !verdict.OK {
+			if verdict, err := daemon.Verify(t.Context(), s.on, verify.Options{}); err != nil || !verdict.OK {
 				t.Errorf("nova verify finds %v: %v", verdict.Breaches, err)
 			}
 		})
@@ -189,10 +190,10 @@ func (s loadedServer) perform(step *loads.Step) {
 		s.stop()
 		s.start()
 	case loads.Pause:
-		_, err := s.on.PauseDuties(s.Context(), aDay, "a drawn load", queues...)
+		_, err := daemon.PauseDuties(s.Context(), s.on.Metadata, aDay, "a drawn load", queues...)
 		s.must(err)
 	case loads.Resume:
-		s.must(s.on.ResumeDuties(s.Context(), queues...))
+		s.must(daemon.ResumeDuties(s.Context(), s.on.Metadata, queues...))
 	default:
 		var clients sync.WaitGroup
 		for _, stream := range step.Streams {

@@ -13,6 +13,7 @@ import (
 	"nova/cmd/internal/format0/stored"
 	"nova/core/keys"
 	"nova/prod/daemon"
+	"nova/prod/star/records"
 )
 
 // Options say how to upgrade.
@@ -41,7 +42,7 @@ func Run(ctx context.Context, c daemon.Config, o Options) error {
 		if err == nil {
 			return nil
 		}
-		stalled := errors.Is(err, daemon.ErrUndecided) || errors.Is(err, migrate.ErrLostLock)
+		stalled := errors.Is(err, records.ErrUndecided) || errors.Is(err, migrate.ErrLostLock)
 		if !stalled || n == maxRuns || ctx.Err() != nil {
 			return fmt.Errorf("%w; then run %s again", err, c.Spell.Command("nova upgrade"))
 		}

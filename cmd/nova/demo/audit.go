@@ -24,7 +24,7 @@ func (d *demo) audit(ctx context.Context) error {
 	d.progress.enter("Two auditors now copy the records into settled objects, each of one stream. Meanwhile a reader keeps reading, and small streams are created, trimmed, expired and deleted.")
 	var auditors []*daemon.Auditor
 	start := func(id string) error {
-		a, err := d.cluster.StartAuditor(daemon.AuditorConfig{ID: id, Cache: auditCache, Tally: d.tally})
+		a, err := daemon.StartAuditor(d.cluster, daemon.AuditorConfig{ID: id, Cache: auditCache, Counters: d.tally})
 		if err == nil {
 			auditors = append(auditors, a)
 		}

@@ -12,8 +12,8 @@ import (
 
 	"nova/core/serve"
 	"nova/internal/retry"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 // absorbWithin is how long what is acknowledged may take to be readable.
@@ -48,7 +48,7 @@ func (d *demo) compare(ctx context.Context, in *input) error {
 	}
 	sum := newDigest()
 	next, err := readPatiently(ctx, 0, func(from uint64) (uint64, error) {
-		return d.session.Read(ctx, in.id, from, 0, func(r *daemon.Record) error {
+		return d.session.Read(ctx, in.id, from, 0, func(r *records.Record) error {
 			sum.add(r.Body)
 			return nil
 		})
@@ -78,8 +78,8 @@ func readPatiently(ctx context.Context, from uint64, read func(from uint64) (uin
 
 // isUnanswered reports whether a request has failed without a definite answer.
 func isUnanswered(err error) bool {
-	reason := daemon.Reason(err)
-	return err != nil && !errors.Is(err, daemon.ErrChunk) && (reason == serve.None || reason == serve.Undecided)
+	reason := records.Reason(err)
+	return err != nil && !errors.Is(err, records.ErrChunk) && (reason == serve.None || reason == serve.Undecided)
 }
 
 // waitAbsorbed waits until all acknowledged records of a stream can be read.
@@ -111,7 +111,7 @@ func (d *demo) differs(ctx context.Context, in *input, sum *digest) error {
 	}
 	defer func() { _ = r.Close() }()
 	lines := s2.NewLineReader(r, s2.Text, nil)
-	_, err = d.session.Read(ctx, in.id, 0, 0, func(r *daemon.Record) error {
+	_, err = d.session.Read(ctx, in.id, 0, 0, func(r *records.Record) error {
 		read, err := lines.Next()
 		line := read.Body
 		switch {

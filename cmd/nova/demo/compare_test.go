@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"nova/core/serve"
-	"nova/prod/daemon"
+	"nova/prod/star/records"
 )
 
 func TestOnlyADefiniteAnswerFailsARead(t *testing.T) {
@@ -16,11 +16,11 @@ func TestOnlyADefiniteAnswerFailsARead(t *testing.T) {
 		lasts  time.Duration
 		passes bool
 	}{
-		"an unanswered fetch": {daemon.ReasonError(serve.Undecided), time.Minute, true},
+		"an unanswered fetch": {records.ReasonError(serve.Undecided), time.Minute, true},
 		"an unanswered plan":  {errors.New("the store does not answer"), time.Minute, true},
-		"no answer for good":  {daemon.ReasonError(serve.Undecided), time.Hour, false},
-		"a missing object":    {daemon.ReasonError(serve.Missing), time.Millisecond, false},
-		"a damaged chunk":     {daemon.ErrChunk, time.Millisecond, false},
+		"no answer for good":  {records.ReasonError(serve.Undecided), time.Hour, false},
+		"a missing object":    {records.ReasonError(serve.Missing), time.Millisecond, false},
+		"a damaged chunk":     {records.ErrChunk, time.Millisecond, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

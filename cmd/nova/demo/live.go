@@ -13,6 +13,7 @@ import (
 	"nova/core/format"
 	"nova/internal/retry"
 	"nova/prod/daemon"
+	"nova/prod/star/records"
 )
 
 // smallBucket is the namespace of small streams. They are created and deleted while the
@@ -198,7 +199,7 @@ func (d *demo) checkYoung(ctx context.Context, in *input) error {
 	}
 	old := 0
 	next, err := readPatiently(ctx, first, func(from uint64) (uint64, error) {
-		return d.session.Read(ctx, in.id, from, 0, func(r *daemon.Record) error {
+		return d.session.Read(ctx, in.id, from, 0, func(r *records.Record) error {
 			if !strings.HasPrefix(string(r.Body), "this line is young") {
 				old++
 			}

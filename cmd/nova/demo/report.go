@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"nova/internal/human"
+	"nova/prod/admin/verify"
 	"nova/prod/daemon"
 )
 
@@ -26,8 +27,8 @@ type Report struct {
 	Reads    int64                       `json:"reads_while_auditing"`
 	Work     Work                        `json:"work"`
 	Duties   map[string]daemon.DutyCount `json:"duties"`
-	Standing daemon.Standing             `json:"standing"`
-	Verify   daemon.Verdict              `json:"verify"`
+	Standing verify.Standing             `json:"standing"`
+	Verify   verify.Verdict              `json:"verify"`
 	OK       bool                        `json:"ok"`
 	Failures []string                    `json:"failures,omitempty"`
 	// Untried says in a sentence what a run on the user's bucket has not shown.

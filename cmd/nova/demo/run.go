@@ -16,6 +16,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/shipped"
+	"nova/prod/admin/verify"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/journal"
@@ -84,7 +85,7 @@ func AllBuckets() (all []string) {
 type demo struct {
 	cfg      Config
 	progress *progress
-	tally    *daemon.Tally
+	tally    *daemon.Counters
 	cluster  *daemon.Cluster
 	session  *daemon.Session
 	stars    [core.Classes]*starKeeper
@@ -114,7 +115,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		}
 	}
 	cfg.Dials.TailFillFloor = 1 << 20 // The small streams each have one object, so that GC has something to move.
-	d := &demo{cfg: cfg, inputs: ins, tally: &daemon.Tally{}, report: &Report{Data: cfg.Data}}
+	d := &demo{cfg: cfg, inputs: ins, tally: &daemon.Counters{}, report: &Report{Data: cfg.Data}}
 	for _, in := range ins {
 		d.total += in.size
 	}
@@ -189,7 +190,7 @@ func (d *demo) runOn(ctx context.Context, on *stores) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.cluster.Journal.Close()) }()
-	if d.session, err = d.cluster.NewSession(d.tally); err != nil {
+	if d.session, err = daemon.NewSession(d.cluster, d.tally); err != nil {
 		return err
 	}
 	defer func() { _ = d.session.Close(context.WithoutCancel(ctx)) }()
@@ -223,9 +224,9 @@ func (d *demo) runActs(ctx context.Context) error {
 	}
 	// 5. The laws.
 	d.progress.enter("Checking the invariants: every object has a watcher, and every ref has its bytes.")
-	var v daemon.Verdict
+	var v verify.Verdict
 	err := d.untilAnswered(ctx, func() (err error) {
-		v, err = d.cluster.Verify(ctx, daemon.VerifyOptions{})
+		v, err = daemon.Verify(ctx, d.cluster, verify.Options{})
 		return err
 	})
 	if err != nil {
@@ -236,7 +237,7 @@ func (d *demo) runActs(ctx context.Context) error {
 }
 
 // conclude fills the report in.
-func (d *demo) conclude(v daemon.Verdict) {
+func (d *demo) conclude(v verify.Verdict) {
 	r, t := d.report, d.tally
 	r.Verify, r.Standing = v, v.Standing
 	r.Reads = d.passes.Load()

@@ -14,6 +14,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 const (
@@ -45,7 +46,7 @@ func (k *starKeeper) get() (*daemon.Star, error) {
 			return k.star, nil
 		}
 	}
-	s, err := k.d.cluster.StartStar(daemon.StarConfig{ID: k.id, Class: k.class, Tally: k.d.tally})
+	s, err := daemon.StartStar(k.d.cluster, daemon.StarConfig{ID: k.id, Class: k.class, Counters: k.d.tally})
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +82,7 @@ func (d *demo) stream(ctx context.Context, in *input) (uint64, core.Class, error
 	if err == nil {
 		return id, in.class, nil
 	}
-	if daemon.Reason(err) != serve.NameTaken {
+	if records.Reason(err) != serve.NameTaken {
 		return 0, 0, err
 	}
 	at, err := d.session.Info(ctx, id)

@@ -7,16 +7,17 @@ import (
 
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/ingest"
 )
 
 // writer appends an input's lines, many at a time. Each batch says where it has to stand: so none
 // is in twice, and none of anybody else comes between.
 type writer struct {
-	to      *daemon.Appender
+	to      *ingest.Appender
 	next    uint64 // the sequence number of the next line
 	lines   [][]byte
 	size    int
-	pending []*daemon.Pending
+	pending []*ingest.Pending
 }
 
 // add takes the next line, and keeps no reference to it.

@@ -2,7 +2,7 @@
 // production code on them in a bubble of testing/synctest, where waiting takes no real time.
 //
 //	synctest.Test(t, func(t *testing.T) {
-//		stores := memstores.Start(t, daemon.DefaultDials())
+//		stores := memstores.Start(t, shipped.Dials())
 //		config := daemon.Config{Meta: stores.Meta, S3: stores.S3, Buckets: stores.Buckets, Dials: stores.Dials}
 //		…
 //	})

@@ -73,7 +73,7 @@ func (b *Batcher) add(ctx context.Context, s *session, stream uint64, batch Batc
 }
 
 // loan takes memory for records, and waits while too much is on its way to the stores.
-func (b *Batcher) loan(ctx context.Context, stream uint64, n int64) (*budget.Loan, error) {
+func (b *Batcher) loan(ctx context.Context, stream uint64, n int64) (*budget.Reservation, error) {
 	if c := b.memory.TryBorrow(ctx, n, n); c != nil {
 		return c, nil
 	}

@@ -35,7 +35,7 @@ type Pending struct {
 	batch   Batch
 	room    int64 // bytes that the batch needs in a slot, at most
 	memory  int64 // the same with its decoded headers
-	loan    *budget.Loan
+	loan    *budget.Reservation
 	since   time.Time
 	arrived core.Ms
 	opens   bool // it is the first of its session, so Batcher.requests counts it

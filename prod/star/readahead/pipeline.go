@@ -168,7 +168,7 @@ func (p *pipeline) fill(ctx context.Context, end uint64) {
 
 // trySpare borrows the memory of another window, or returns nil. The read's share is a quarter of what
 // it holds and what is free, or half for a fast reader, so it shrinks as others come.
-func (p *pipeline) trySpare(ctx context.Context, extents []serve.Extent) *budget.Loan {
+func (p *pipeline) trySpare(ctx context.Context, extents []serve.Extent) *budget.Reservation {
 	held, flying := int64(0), 0
 	for _, w := range p.queue {
 		if held += w.loan.Bytes(); !w.isFetched() {
@@ -189,7 +189,7 @@ func (p *pipeline) trySpare(ctx context.Context, extents []serve.Extent) *budget
 	return p.Memory.TryBorrow(ctx, most, most)
 }
 
-func (p *pipeline) start(ctx context.Context, loan *budget.Loan, extents []serve.Extent) {
+func (p *pipeline) start(ctx context.Context, loan *budget.Reservation, extents []serve.Extent) {
 	w := p.startWindow(ctx, loan, extents, p.rest.Until, p.changed)
 	w.take, p.rest.Extents = p.rest.Take, p.rest.Extents[len(w.extents):]
 	p.queue = append(p.queue, w)

@@ -32,7 +32,7 @@ type window struct {
 	extents []serve.Extent
 	objects int // in which they lie
 	take    func(*records.Record) error
-	loan    *budget.Loan
+	loan    *budget.Reservation
 
 	fetched chan struct{} // closed when the following are set
 	chunks  [][]byte
@@ -89,7 +89,7 @@ func memoryOf(extents []serve.Extent) (least, most int64) {
 }
 
 // borrow waits for the memory of the next window.
-func (r *Reader) borrow(ctx context.Context, extents []serve.Extent) (*budget.Loan, error) {
+func (r *Reader) borrow(ctx context.Context, extents []serve.Extent) (*budget.Reservation, error) {
 	least, most := memoryOf(extents)
 	if loan := r.Memory.TryBorrow(ctx, least, most); loan != nil {
 		return loan, nil
@@ -110,7 +110,7 @@ func isSmall(extents []serve.Extent) bool {
 }
 
 // startWindow begins to fetch as many extents as a loan has room for. It signals the end to done.
-func (r *Reader) startWindow(ctx context.Context, loan *budget.Loan, extents []serve.Extent, until core.Ms, done chan<- struct{}) *window {
+func (r *Reader) startWindow(ctx context.Context, loan *budget.Reservation, extents []serve.Extent, until core.Ms, done chan<- struct{}) *window {
 	n, need := fit(extents, loan.Bytes())
 	loan.Resize(need)
 	loan.Optional()

@@ -100,10 +100,10 @@ func TestNothingFrequentVisitsAllStreams(t *testing.T) {
 	cluster, err := daemon.Open(b.ctx, daemon.Config{Meta: meta, S3: b.config.S3, Buckets: b.config.Buckets, Dials: b.config.Dials, Log: slog.New(slog.DiscardHandler)})
 	b.must(err)
 	defer cluster.Close()
-	auditor, err := cluster.StartAuditor(daemon.AuditorConfig{ID: "a"})
+	auditor, err := daemon.StartAuditor(cluster, daemon.AuditorConfig{ID: "a"})
 	b.must(err)
 	defer func() { _ = auditor.Close(b.ctx) }()
-	metrics := daemon.Metrics(&daemon.Tally{}, cluster)
+	metrics := daemon.Metrics(&daemon.Counters{}, cluster)
 	visitsFew("a start or a scrape", func() bool {
 		w := httptest.NewRecorder()
 		metrics.ServeHTTP(w, httptest.NewRequestWithContext(b.ctx, "GET", "/metrics", nil))

@@ -19,9 +19,11 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin/verify"
 	"nova/prod/daemon"
 	"nova/prod/embedded"
 	"nova/prod/meta"
+	"nova/prod/star/records"
 )
 
 const nospaceQuota = 16 << 20
@@ -51,8 +53,8 @@ func TestOutOfSpace(t *testing.T) {
 	// The auditor's whole process is new: its cluster is opened under the alarm.
 	c := opened(t, config)
 	c.Dials = daemon.Local()
-	tally, began := &daemon.Tally{}, time.Now()
-	a, err := c.StartAuditor(daemon.AuditorConfig{ID: "late", Tally: tally})
+	tally, began := &daemon.Counters{}, time.Now()
+	a, err := daemon.StartAuditor(c, daemon.AuditorConfig{ID: "late", Counters: tally})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +102,7 @@ func TestOutOfSpace(t *testing.T) {
 			t.Errorf("stream %d reads %d bytes, not %d", id, len(got), len(n.want[id]))
 		}
 	}
-	v, err := c.Verify(ctx, daemon.VerifyOptions{})
+	v, err := daemon.Verify(ctx, c, verify.Options{})
 	if err != nil || !v.OK || v.Standing.Parked != 0 {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
@@ -126,10 +128,10 @@ type outOfSpace struct {
 func (n *outOfSpace) makeStreams() {
 	t, ctx := n.t, n.ctx
 	var err error
-	if n.s, err = n.c.NewSession(nil); err != nil {
+	if n.s, err = daemon.NewSession(n.c, nil); err != nil {
 		t.Fatal(err)
 	}
-	star, err := n.c.StartStar(daemon.StarConfig{ID: "s1"})
+	star, err := daemon.StartStar(n.c, daemon.StarConfig{ID: "s1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -273,15 +275,15 @@ func (n *outOfSpace) runDuty(what string, done func() bool, only keys.Queue) {
 			others = append(others, q)
 		}
 	}
-	_, paused := n.c.PauseDuties(n.ctx, time.Hour, "the test", others...)
+	_, paused := daemon.PauseDuties(n.ctx, n.c.Metadata, time.Hour, "the test", others...)
 	dials := n.c.Dials
 	n.c.Dials = daemon.Local() // The test waits for the markers that it dates.
-	a, err := n.c.StartAuditor(daemon.AuditorConfig{ID: "builder"})
+	a, err := daemon.StartAuditor(n.c, daemon.AuditorConfig{ID: "builder"})
 	if err := errors.Join(paused, err); err != nil {
 		n.t.Fatal(err)
 	}
 	n.waitUntil(what, done)
-	if err := errors.Join(a.Close(n.ctx), n.c.ResumeDuties(n.ctx, others...)); err != nil {
+	if err := errors.Join(a.Close(n.ctx), daemon.ResumeDuties(n.ctx, n.c.Metadata, others...)); err != nil {
 		n.t.Fatal(err)
 	}
 	n.c.Dials = dials
@@ -352,7 +354,7 @@ func (n *outOfSpace) objects(ids ...uint64) (all int) {
 func (n *outOfSpace) readStreams(id uint64) string {
 	n.t.Helper()
 	var b strings.Builder
-	if _, err := n.s.Read(n.ctx, id, 0, 0, func(r *daemon.Record) error { b.Write(r.Body); return nil }); err != nil {
+	if _, err := n.s.Read(n.ctx, id, 0, 0, func(r *records.Record) error { b.Write(r.Body); return nil }); err != nil {
 		n.t.Fatal(err)
 	}
 	return b.String()

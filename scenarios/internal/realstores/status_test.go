@@ -30,9 +30,9 @@ func TestStatusTellsUsage(t *testing.T) {
 	for ; status.StatusOf(b.ctx, b.config).Usage.Reports == 0; time.Sleep(200 * time.Millisecond) {
 		b.must(b.ctx.Err())
 	}
-	session, err := b.cluster.NewSession(nil)
+	session, err := daemon.NewSession(b.cluster, nil)
 	b.must(err)
-	star, err := b.cluster.StartStar(daemon.StarConfig{ID: "s1"})
+	star, err := daemon.StartStar(b.cluster, daemon.StarConfig{ID: "s1"})
 	b.must(err)
 	fill(b.ctx, t, session, star, "n", 1)
 	b.must(errors.Join(star.Close(b.ctx), session.Close(b.ctx)))

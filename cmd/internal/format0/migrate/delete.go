@@ -97,7 +97,7 @@ func (m *migration) finishCuts(ctx context.Context) error {
 // retryParked brings back the markers that a release of format 1 parked over old rows. A marker
 // that was parked for another reason parks again.
 func (m *migration) retryParked(ctx context.Context) error {
-	_, err := m.session.Unpark(ctx, admin.Unparking{})
+	_, err := daemon.Unpark(ctx, m.session.Cluster, admin.Unparking{})
 	return err
 }
 

@@ -11,8 +11,8 @@ import (
 	"nova/cmd/internal/format0/stored"
 	"nova/core"
 	"nova/core/format"
-	"nova/prod/daemon"
 	"nova/prod/driver"
+	"nova/prod/gate"
 	"nova/prod/store"
 )
 
@@ -67,7 +67,7 @@ func (m *migration) checkUnmarked(ctx context.Context) error {
 				return fmt.Errorf("the records of format 0 in bucket %s have been migrated to %s: use its etcd. "+
 					"If that is gone, %w, with --cluster %s, and then nova upgrade there. "+
 					"Only if this etcd is of an unrelated cluster, delete %s in each bucket instead",
-					name, c, daemon.ErrSetBack, c.ID, mark.Key)
+					name, c, gate.ErrSetBack, c.ID, mark.Key)
 			case !errors.Is(err, stored.ErrAbsent):
 				return err
 			}

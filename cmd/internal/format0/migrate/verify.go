@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/prod/daemon"
+	"nova/prod/star/records"
 )
 
 var errBadCopy = errors.New("its copy does not read back, and is made again by the next run")
@@ -51,7 +52,7 @@ func (m *migration) compare(ctx context.Context, s *stored.Stream, id uint64) er
 	if s.First >= s.End {
 		return nil
 	}
-	c := comparison{next: s.First, read: func(from, limit uint64, f func(*daemon.Record) error) (uint64, error) {
+	c := comparison{next: s.First, read: func(from, limit uint64, f func(*records.Record) error) (uint64, error) {
 		return m.session.Read(ctx, id, from, limit, f)
 	}}
 	if err := m.old.Read(ctx, s, s.First, 0, c.add); err != nil {
@@ -65,7 +66,7 @@ const comparedAtOnce = 1 << 16
 
 // comparison checks a copy in one pass over the original, also if records expire meanwhile.
 type comparison struct {
-	read func(from, limit uint64, f func(*daemon.Record) error) (uint64, error) // of the copy
+	read func(from, limit uint64, f func(*records.Record) error) (uint64, error) // of the copy
 	next uint64
 	want [][sha256.Size]byte // of the original's records from next on
 }
@@ -87,7 +88,7 @@ func (c *comparison) add(r stored.Range) error {
 
 func (c *comparison) flush() error {
 	for len(c.want) > 0 {
-		_, err := c.read(c.next, uint64(len(c.want)), func(r *daemon.Record) error {
+		_, err := c.read(c.next, uint64(len(c.want)), func(r *records.Record) error {
 			if digest(r.SeqNum, r.Timestamp, r.Body) != c.want[0] {
 				return fmt.Errorf("record %d differs", c.next)
 			}

@@ -7,12 +7,13 @@ import (
 	"nova/cmd/internal/format0/stored"
 	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star/records"
 )
 
 func TestACopyIsComparedWhileItExpires(t *testing.T) {
 	for damaged, want := range map[uint64]error{6: errBadCopy, 99: nil} {
-		c := comparison{read: func(from, _ uint64, f func(*daemon.Record) error) (uint64, error) {
-			r := daemon.Record{Position: s2.Position{SeqNum: from}}
+		c := comparison{read: func(from, _ uint64, f func(*records.Record) error) (uint64, error) {
+			r := records.Record{Position: s2.Position{SeqNum: from}}
 			if from == damaged {
 				r.Body = []byte("x")
 			}

@@ -2,8 +2,8 @@ package budget
 
 import "context"
 
-// Loan is bytes that somebody holds. One goroutine at a time may change its size.
-type Loan struct {
+// Reservation is bytes that somebody holds. One goroutine at a time may change its size.
+type Reservation struct {
 	pool     *Pool
 	holder   *holder // nil: it stands until it is returned
 	part     *part   // nil: it has no bytes yet, or is returned
@@ -13,9 +13,9 @@ type Loan struct {
 }
 
 // Bytes is how many bytes the loan is for.
-func (l *Loan) Bytes() int64 { return l.bytes }
+func (l *Reservation) Bytes() int64 { return l.bytes }
 
-func (l *Loan) bytesIn(p *part) int64 {
+func (l *Reservation) bytesIn(p *part) int64 {
 	if l.part != p {
 		return 0
 	}
@@ -23,7 +23,7 @@ func (l *Loan) bytesIn(p *part) int64 {
 }
 
 // set gives the loan so many bytes of a part, or with nil returns it. The pool's lock is held.
-func (l *Loan) set(in *part, bytes int64) {
+func (l *Reservation) set(in *part, bytes int64) {
 	if from := l.part; from != nil {
 		from.taken -= l.bytes
 		last := len(from.loans) - 1
@@ -42,7 +42,7 @@ func (l *Loan) set(in *part, bytes int64) {
 // TryGrow raises the loan to at least least and at most most bytes, if nobody waits and that is
 // within so many fair shares. A fair share is the free bytes divided by the loans. No loan grows
 // beyond half of what is free.
-func (l *Loan) TryGrow(least, most, shares int64) bool {
+func (l *Reservation) TryGrow(least, most, shares int64) bool {
 	p := l.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,7 +57,7 @@ func (l *Loan) TryGrow(least, most, shares int64) bool {
 
 // TryExtend raises the loan to n bytes, if nobody waits and a quarter of the pool stays free. That
 // quarter lets those finish who have to call Extend.
-func (l *Loan) TryExtend(n int64) bool {
+func (l *Reservation) TryExtend(n int64) bool {
 	if n <= l.bytes {
 		return true
 	}
@@ -73,7 +73,7 @@ func (l *Loan) TryExtend(n int64) bool {
 
 // Extend waits like BorrowSmall until the loan has n bytes. That must be all that its holder will
 // need: holders that each waited for a little more would overdraw the pool in turn.
-func (l *Loan) Extend(ctx context.Context, n int64) error {
+func (l *Reservation) Extend(ctx context.Context, n int64) error {
 	if n <= l.bytes {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (l *Loan) Extend(ctx context.Context, n int64) error {
 }
 
 // Resize corrects an estimate: the holder has n bytes in fact. It never waits.
-func (l *Loan) Resize(n int64) {
+func (l *Reservation) Resize(n int64) {
 	p := l.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,7 +94,7 @@ func (l *Loan) Resize(n int64) {
 
 // Optional says that the holder can return the loan without failing, and get its content again
 // later. Wanted tells it when.
-func (l *Loan) Optional() {
+func (l *Reservation) Optional() {
 	if l.holder == nil {
 		return
 	}
@@ -108,14 +108,14 @@ func (l *Loan) Optional() {
 }
 
 // Moved notes that the client has taken or given something. It may be called on nil.
-func (l *Loan) Moved() {
+func (l *Reservation) Moved() {
 	if l != nil {
 		l.holder.move()
 	}
 }
 
 // Return gives the bytes back. It may be called more than once, and on nil.
-func (l *Loan) Return() {
+func (l *Reservation) Return() {
 	if l == nil {
 		return
 	}

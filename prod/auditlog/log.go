@@ -20,13 +20,13 @@ import (
 	"nova/prod/meta/leases"
 )
 
-// Diary is what an auditor's host writes into the metastore for people: how the auditor's
+// Log is what an auditor's host writes into the metastore for people: how the auditor's
 // duties fare, on page 0, and what they deleted, on the other pages, which are a ring. So it
 // never has more than keys.DiaryPages rows of some pageBytes each.
 //
 // Nothing depends on a diary, and no deletion waits for it. What cannot be written soon is
 // left out.
-type Diary struct {
+type Log struct {
 	auditor string
 	Process string       // as the auditor registers: another name each time
 	meta    meta.Session // its lease outlives the auditor by leases.AuditLogLife
@@ -74,12 +74,12 @@ type deletedKey struct {
 }
 
 // New begins the diary of an auditor, or goes on with it.
-func New(db meta.Database, dials *core.Dials, now func() core.Ms, auditor string, log *slog.Logger) (*Diary, error) {
+func New(db meta.Database, dials *core.Dials, now func() core.Ms, auditor string, log *slog.Logger) (*Log, error) {
 	meta, err := db.Session(leases.AuditLogLife, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}
-	d := &Diary{auditor: auditor, meta: meta, pause: max(time.Duration(dials.PollEvery)*time.Millisecond, time.Second), now: now, While: 2 * dials.BackoffMax, log: log}
+	d := &Log{auditor: auditor, meta: meta, pause: max(time.Duration(dials.PollEvery)*time.Millisecond, time.Second), now: now, While: 2 * dials.BackoffMax, log: log}
 	for q := range d.work {
 		d.work[q].trend.passEnded = time.Now()
 	}
@@ -87,7 +87,7 @@ func New(db meta.Database, dials *core.Dials, now func() core.Ms, auditor string
 }
 
 // Note hears what the auditor's machines note.
-func (d *Diary) Note(n core.Note) {
+func (d *Log) Note(n core.Note) {
 	d.noteRewrite(n)
 	q, ok := QueueOf(n.Key)
 	if !ok {
@@ -113,7 +113,7 @@ func (d *Diary) Note(n core.Note) {
 
 // Answered hears what became of the auditor's effects. The first branch of an effect's path is
 // the queue whose drain sent the effect.
-func (d *Diary) Answered(e core.Effect, r core.Reply) {
+func (d *Log) Answered(e core.Effect, r core.Reply) {
 	if r.Outcome != core.OK || e.Path.Len() == 0 || int(e.Path.Branch(0)) >= keys.Queues {
 		return
 	}
@@ -150,7 +150,7 @@ const mostNames = 1000
 
 // readStream remembers the name of a stream that is being taken apart: its last transaction
 // tells the number alone.
-func (d *Diary) readStream(key, val string) {
+func (d *Log) readStream(key, val string) {
 	id, err := keys.ParseStream(key)
 	if err != nil {
 		return
@@ -171,7 +171,7 @@ func DeletedByClient(s *format.Stream) bool {
 }
 
 // purgeStream notes a stream whose last row has gone. d.mu is held.
-func (d *Diary) purgeStream(ws []core.Write) {
+func (d *Log) purgeStream(ws []core.Write) {
 	for i := range ws {
 		if id, err := keys.ParseStream(ws[i].Version.Key); err == nil && ws[i].Verb == core.VDel && d.names[id].Deleted {
 			if len(d.streams) < mostDeleted {
@@ -200,7 +200,7 @@ func isOf(key string, q keys.Queue) bool {
 }
 
 // Run writes now and then, until ctx ends.
-func (d *Diary) Run(ctx context.Context) {
+func (d *Log) Run(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(d.pause):
@@ -212,7 +212,7 @@ func (d *Diary) Run(ctx context.Context) {
 }
 
 // write writes down what has happened since the last time.
-func (d *Diary) write(ctx context.Context) {
+func (d *Log) write(ctx context.Context) {
 	d.mu.Lock()
 	if !d.changed {
 		d.mu.Unlock()
@@ -248,7 +248,7 @@ func (d *Diary) write(ctx context.Context) {
 
 // turnPage goes on to the next page of the ring when the current one is full or old. It
 // reports whether it is known where the ring stands.
-func (d *Diary) turnPage(ctx context.Context, now core.Ms) bool {
+func (d *Log) turnPage(ctx context.Context, now core.Ms) bool {
 	if d.page == 0 {
 		from, end := keys.DiaryRange(d.auditor)
 		all, err := d.meta.Scan(ctx, from, end, keys.DiaryPages)
@@ -273,13 +273,13 @@ func (d *Diary) turnPage(ctx context.Context, now core.Ms) bool {
 }
 
 // Close writes what is left. The pages stay for leases.AuditLogLife.
-func (d *Diary) Close(ctx context.Context) {
+func (d *Log) Close(ctx context.Context) {
 	d.write(ctx)
 	d.Drop()
 }
 
 // Drop ends the diary as a crash would.
-func (d *Diary) Drop() {
+func (d *Log) Drop() {
 	gone, cancel := context.WithCancel(context.Background())
 	cancel()
 	_ = d.meta.Close(gone) // the lease is to run out by itself

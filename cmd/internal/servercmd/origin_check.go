@@ -10,7 +10,7 @@ import (
 	"nova/internal/human"
 )
 
-// guard refuses requests that pages of other sites make a browser send. Without --tokens,
+// originCheck refuses requests that pages of other sites make a browser send. Without --tokens,
 // whoever reaches a server may trim and delete. And a browser reaches whatever its user
 // reaches, loopback first of all.
 //
@@ -21,7 +21,7 @@ import (
 //
 // Programs other than browsers send neither. given is the address that the operator chose, and
 // at the address at which the server listens. Requests for the host in given are taken, too.
-func guard(h http.Handler, given string, at net.Addr) http.Handler {
+func originCheck(h http.Handler, given string, at net.Addr) http.Handler {
 	origins := http.NewCrossOriginProtection()
 	api, _ := h.(crossOrigin) // Any other handler allows no origin.
 	named, _, _ := net.SplitHostPort(given)

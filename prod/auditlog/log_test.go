@@ -73,8 +73,8 @@ func TestDeletionsAreJoined(t *testing.T) {
 func TestADiaryIsBounded(t *testing.T) {
 	tier.Long(t)
 	n := &notebook{map[string]string{}}
-	begin := func() *Diary {
-		return &Diary{auditor: "a", meta: n, now: func() core.Ms { return core.Ms(time.Now().UnixMilli()) }, log: slog.New(slog.DiscardHandler)}
+	begin := func() *Log {
+		return &Log{auditor: "a", meta: n, now: func() core.Ms { return core.Ms(time.Now().UnixMilli()) }, log: slog.New(slog.DiscardHandler)}
 	}
 	d := begin()
 	last := ""
@@ -113,7 +113,7 @@ func TestADiaryIsBounded(t *testing.T) {
 // A server with its own metastore decides at each start how long the pages are to stay.
 func TestPagesOutlastRestartsForTwoDays(t *testing.T) {
 	n, now := &notebook{map[string]string{}}, core.Ms(0)
-	d := &Diary{auditor: "serve", meta: n, now: func() core.Ms { return now }, log: slog.New(slog.DiscardHandler)}
+	d := &Log{auditor: "serve", meta: n, now: func() core.Ms { return now }, log: slog.New(slog.DiscardHandler)}
 	for _, now = range []core.Ms{hour - 1000, hour} {
 		d.changed, d.deleted = true, []deletedKey{{keys.Reap, "data/b/x"}}
 		d.write(t.Context())

@@ -88,7 +88,7 @@ func TestNoPageOfAnotherSiteReachesAServer(t *testing.T) {
 	for site, want := range map[string]int{"cross-site": 403, "same-origin": 404} {
 		r, answer := httptest.NewRequest(http.MethodDelete, "/v1/streams/x", nil), httptest.NewRecorder()
 		r.Header.Set("Sec-Fetch-Site", site)
-		guard(http.NotFoundHandler(), ":7070", &net.TCPAddr{IP: net.IPv4zero}).ServeHTTP(answer, r)
+		originCheck(http.NotFoundHandler(), ":7070", &net.TCPAddr{IP: net.IPv4zero}).ServeHTTP(answer, r)
 		if answer.Code != want {
 			t.Errorf("%s, not on loopback: %d", site, answer.Code)
 		}

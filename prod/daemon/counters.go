@@ -8,12 +8,12 @@ import (
 	"nova/prod/auditlog"
 )
 
-// Tally counts the notes of a process's machines, and measures how long things take. Many goroutines may use it at the same time.
+// Counters counts the notes of a process's machines, and measures how long things take. Many goroutines may use it at the same time.
 // The zero Tally is empty.
-type Tally struct {
+type Counters struct {
 	notes    [core.NoteKinds]atomic.Int64
-	duties   [keys.Queues]dutyTally
-	rounds   roundTally
+	duties   [keys.Queues]dutyCounters
+	rounds   roundCounters
 	measures measures
 
 	// Objections counts the attempts of jobs to which a guard has objected.
@@ -22,7 +22,7 @@ type Tally struct {
 	ObjectedJobs atomic.Int64
 }
 
-type dutyTally struct{ runs, backoffs, parked atomic.Int64 }
+type dutyCounters struct{ runs, backoffs, parked atomic.Int64 }
 
 // DutyCount is how a duty's markers fared.
 type DutyCount struct {
@@ -32,7 +32,7 @@ type DutyCount struct {
 }
 
 // AddNote counts one note.
-func (t *Tally) AddNote(n core.Note) {
+func (t *Counters) AddNote(n core.Note) {
 	if n.Kind >= core.NoteKinds {
 		return
 	}
@@ -56,10 +56,10 @@ func (t *Tally) AddNote(n core.Note) {
 }
 
 // Of is the sum of all notes of a kind.
-func (t *Tally) Of(k core.NoteKind) int64 { return t.notes[k].Load() }
+func (t *Counters) Of(k core.NoteKind) int64 { return t.notes[k].Load() }
 
 // Duty is how a duty's markers fared.
-func (t *Tally) Duty(q keys.Queue) DutyCount {
+func (t *Counters) Duty(q keys.Queue) DutyCount {
 	d := &t.duties[q]
 	return DutyCount{Runs: d.runs.Load(), Backoffs: d.backoffs.Load(), Parked: d.parked.Load()}
 }
