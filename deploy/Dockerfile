@@ -6,7 +6,7 @@ RUN go mod download
 COPY . .
 ARG TARGETARCH
 ARG VERSION=devel
-RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -tags server -ldflags "-s -w -X nova/prod/daemon.version=$VERSION" -o /out/bin/nova ./cmd/nova
+RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -tags server -ldflags "-s -w -X nova/prod/cluster.version=$VERSION" -o /out/bin/nova ./cmd/nova
 RUN CGO_ENABLED=0 GOARCH=$TARGETARCH deploy/licenses.sh /out/licenses -tags server ./cmd/nova
 RUN mkdir -m 1777 /out/tmp && mkdir /data && cp --parents /etc/ssl/certs/ca-certificates.crt LICENSE /out
 

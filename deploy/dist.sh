@@ -12,7 +12,7 @@ trap 'rm -rf "$stage"' EXIT
 build() ( # OS/ARCH, file, tags
 	export CGO_ENABLED=0 GOOS=${1%/*} GOARCH=${1#*/}
 	deploy/licenses.sh "${2%/*}/licenses" -tags "$3" ./cmd/nova
-	"${GO:-go}" build -trimpath="${TRIMPATH:-true}" -tags "$3" -ldflags "-s -w -X nova/prod/daemon.version=$version" -o "$2" ./cmd/nova
+	"${GO:-go}" build -trimpath="${TRIMPATH:-true}" -tags "$3" -ldflags "-s -w -X nova/prod/cluster.version=$version" -o "$2" ./cmd/nova
 )
 
 archives=()

@@ -14,14 +14,14 @@ import (
 
 	"nova/internal/testkit/poll"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin"
 	"nova/prod/client"
-	"nova/prod/daemon"
 	"nova/prod/s2"
 )
 
 const inFooter = -40
 
-func (c *simulated) listLost() (listed []daemon.MissingRange) {
+func (c *simulated) listLost() (listed []admin.MissingRange) {
 	c.Helper()
 	c.must(json.Unmarshal([]byte(c.says(true, "", "lost ls --json")), &listed))
 	return listed
@@ -230,7 +230,7 @@ func TestScrubResumes(t *testing.T) {
 		ctx, interrupt := context.WithCancel(c.Context())
 		go func() { defer close(ended); c.nova(ctx, scrub+" --rate-mib=0.2 --report") }()
 		var saved []byte
-		var state daemon.Scrubbed
+		var state admin.Scrubbed
 		c.await("the position is saved", func() bool {
 			saved, _ = os.ReadFile(position) // It may not exist yet.
 			return json.Unmarshal(saved, &state) == nil && state.Streams >= 2

@@ -14,7 +14,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
 )
 
@@ -203,7 +203,7 @@ func TestTheSweepOfARestoreKeepsAnOnlyCopy(t *testing.T) {
 
 		isKept := func() bool { return c.objects(anySettled+"@00000001-*") != nil }
 		c.awaitLostSlot(true)
-		dials := daemon.Local()
+		dials := cluster.Local()
 		time.Sleep(time.Duration(dials.OrphanGrace+6*dials.BackupEvery) * time.Millisecond) // The sweep comes by several times.
 		if !isKept() {
 			c.Fatalf("the only copy of record 5 is deleted, with %q", copies)

@@ -6,7 +6,7 @@ import (
 
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 )
 
 // No auditor runs, so only the command can settle the chain, or make its batch due.
@@ -27,7 +27,7 @@ func TestTheFlagsOfADecommission(t *testing.T) {
 				c.says(false, "in the way", "node decommission --star star "+flag)
 				marker, err := format.DecodeBatchMarker(c.rows("due/denorm/")[0].Val)
 				c.must(err)
-				settled, due := len(c.rows(keys.Decommission("star"))) == 1, marker.Ready <= daemon.WallClock()
+				settled, due := len(c.rows(keys.Decommission("star"))) == 1, marker.Ready <= cluster.WallClock()
 				if settled != want.settled || due != want.due {
 					c.Errorf("the chain is settled: %t, and its batch is due: %t; want %+v", settled, due, want)
 				}

@@ -12,7 +12,7 @@ import (
 	"nova/cmd/internal/connect"
 	"nova/cmd/internal/initfile"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 )
 
 func TestAClusterWhoseBucketGetsVersioningGoesOn(t *testing.T) {
@@ -67,7 +67,7 @@ func TestAFileThatWouldPreventTheNextStartIsReported(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "init.json")
 	simulate(t, oneBucket, func(c *simulated) {
 		c.must(os.WriteFile(file, []byte("{}"), 0o600))
-		on, err := daemon.Open(c.Context(), c.config())
+		on, err := cluster.Open(c.Context(), c.config())
 		c.must(err)
 		defer on.Close()
 		on.ReportUsage()

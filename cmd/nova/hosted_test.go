@@ -13,14 +13,15 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/retry"
 	"nova/internal/shipped"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
+	"nova/prod/cluster"
 	"nova/prod/conformance"
-	"nova/prod/daemon"
 	"nova/prod/mirror"
+	"nova/prod/restore"
 	"nova/prod/server"
 	"nova/prod/store"
 	"nova/prod/transfer"
@@ -33,8 +34,8 @@ const oneBucket = " --standard-bucket=" + homeBucket + " --express-bucket=" + ho
 
 // The commands below open sockets or files of their own, so the tests call what they call.
 
-func (c *simulated) config() daemon.Config {
-	return daemon.Config{
+func (c *simulated) config() cluster.Config {
+	return cluster.Config{
 		Meta: c.metastore(shipped.EtcdPrefix).Meta, S3: c.s3, Buckets: [core.Classes][]string{{homeBucket}, {homeBucket}},
 		Dials: c.buckets.Dials, Log: slog.New(slog.DiscardHandler),
 	}
@@ -52,11 +53,11 @@ func (c *simulated) takeOver() error {
 		Connect: func(context.Context) (server.Connection, error) {
 			return server.Connection{Config: config, Close: func() {}}, nil
 		},
-		RunRestore: func(ctx context.Context, c daemon.Config, o daemon.RestoreOptions) error {
-			_, err := daemon.Restore(ctx, c, o)
+		RunRestore: func(ctx context.Context, c cluster.Config, o restore.Options) error {
+			_, err := restore.Restore(ctx, c, o)
 			return err
 		},
-		Serve: func(context.Context, *daemon.Cluster) error { return nil },
+		Serve: func(context.Context, *cluster.Cluster) error { return nil },
 	}
 	return server.Run(ctx)
 }
@@ -71,7 +72,7 @@ func (c *simulated) recoverLogs() error {
 		Connect: func(options ...client.Option) (*client.Client, error) {
 			return client.New("http://star", append(options, client.Over(&http.Transport{DialContext: c.dialStar, DisableKeepAlives: true}))...)
 		},
-		OnPhase: func(restore.Phase) {}, OnCreated: func(transfer.Name) {}, OnWarning: func(string) {},
+		OnPhase: func(corerestore.Phase) {}, OnCreated: func(transfer.Name) {}, OnWarning: func(string) {},
 	}
 	if _, err := recovery.Run(c.Context()); err != nil {
 		return err

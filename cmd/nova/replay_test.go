@@ -13,14 +13,17 @@ import (
 
 	"nova/cmd/nova/demo"
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/core/format"
 	"nova/core/serve"
 	"nova/core/transcript"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/embedded"
 	"nova/prod/journal"
+	"nova/prod/star"
 	"nova/prod/star/records"
 	"nova/sim/replay"
 )
@@ -50,21 +53,21 @@ func filmed(t *testing.T) (dir string) {
 			t.Fatal(err)
 		}
 	}
-	s, err := daemon.NewSession(on, nil)
+	s, err := star.NewSession(on, nil)
 	do(err)
-	take := func(star *daemon.Star, id uint64) {
+	take := func(leader *star.Star, id uint64) {
 		t.Helper()
-		_, err := star.Open(ctx, id)
+		_, err := leader.Open(ctx, id)
 		do(err)
-		a := star.Appender(id)
+		a := leader.Appender(id)
 		for i := range 20 {
-			p, err := a.Add(ctx, daemon.Bodies(fmt.Appendf(nil, "%s %d", secret, i)))
+			p, err := a.Add(ctx, star.Bodies(fmt.Appendf(nil, "%s %d", secret, i)))
 			do(err)
 			_, err = p.Wait(ctx)
 			do(err)
 		}
 	}
-	first, err := daemon.StartStar(on, daemon.StarConfig{ID: "first"})
+	first, err := star.Start(on, star.Config{ID: "first"})
 	do(err)
 	kept, err := s.Create(ctx, serve.Spec{Bucket: "b", Name: "kept"})
 	do(err)
@@ -72,11 +75,11 @@ func filmed(t *testing.T) (dir string) {
 	do(err)
 	take(first, kept)
 	first.Kill()
-	second, err := daemon.StartStar(on, daemon.StarConfig{ID: "second"})
+	second, err := star.Start(on, star.Config{ID: "second"})
 	do(err)
 	take(second, kept)
 	take(second, lost)
-	auditor, err := daemon.StartAuditor(on, daemon.AuditorConfig{ID: "auditor"})
+	auditor, err := auditor.Start(on, auditor.Config{ID: "auditor"})
 	do(err)
 	for {
 		n, err := s.Unsettled(ctx, kept)
@@ -101,7 +104,7 @@ func filmed(t *testing.T) (dir string) {
 	do(s.SetPolicy(ctx, kept, 3_600_000, format.Timestamps{}))
 	_, err = s.Trim(ctx, kept, 1)
 	do(err)
-	_, _, err = daemon.Decommission(ctx, s.Cluster, admin.Order{Star: "first"}, nil) // as far as it goes
+	_, _, err = admin.Decommission(ctx, s.Cluster, coreadmin.Order{Star: "first"}, nil) // as far as it goes
 	do(err)
 	do(second.Close(ctx))
 	do(auditor.Close(ctx))
@@ -114,14 +117,14 @@ func filmed(t *testing.T) (dir string) {
 }
 
 // openBrisk opens a cluster on an embedded stack.
-func openBrisk(ctx context.Context, t *testing.T, log *slog.Logger) (*daemon.Cluster, error) {
+func openBrisk(ctx context.Context, t *testing.T, log *slog.Logger) (*cluster.Cluster, error) {
 	t.Helper()
 	stack, err := embedded.Start(ctx, embedded.Config{Dir: t.TempDir(), Buckets: demo.AllBuckets(), NoFsync: true})
 	if err != nil {
 		return nil, err
 	}
 	// Nothing repeats an append here, so leases and requests must outlast a stall.
-	d := daemon.Brisk()
+	d := cluster.Brisk()
 	d.SessionTTL, d.Admission, d.Service = 5000, 6000, 5000
 	d.RequestLife = d.Admission + d.Service + 2*d.Skew
 	d.ReadGrace, d.OrphanGrace = 2*d.RequestLife+20, d.RequestLife+100

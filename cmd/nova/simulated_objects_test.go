@@ -10,7 +10,7 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/memstores"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/sim/world"
 )
 
@@ -86,7 +86,7 @@ func (c *simulated) content(object string) (content string) {
 
 func (c *simulated) put(object, content string) {
 	c.at(object, func(w *world.World, bucket core.Store, key string) {
-		w.PutObject(bucket, key, world.Literal(content), daemon.WallClock())
+		w.PutObject(bucket, key, world.Literal(content), cluster.WallClock())
 	})
 }
 

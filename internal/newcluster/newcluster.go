@@ -1,5 +1,5 @@
 // Package newcluster has the rows with which scripts, bounded models and tests of machines begin. A test in
-// prod/daemon compares them with those of a real cluster.
+// prod/cluster compares them with those of a real cluster.
 package newcluster
 
 import (

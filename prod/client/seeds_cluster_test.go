@@ -16,8 +16,11 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/server"
+	"nova/prod/star"
 	"nova/prod/store"
 	"nova/prod/streams"
 )
@@ -30,8 +33,8 @@ type processes struct {
 	listeners sync.Map          // *memstores.Listener by address
 }
 
-// cluster is two servers with the dials of production, on stores in memory.
-type cluster struct {
+// seedCluster is two servers with the dials of production, on stores in memory.
+type seedCluster struct {
 	processes
 	meta   *memstores.Stores
 	bucket *memstores.Directory
@@ -42,11 +45,11 @@ type cluster struct {
 
 var serverNames = []string{"a", "b"}
 
-func newCluster(c *steptest.Case) *cluster {
-	cl := &cluster{}
+func newCluster(c *steptest.Case) *seedCluster {
+	cl := &seedCluster{}
 	cl.Case, cl.kills, cl.start = c, map[string]func(){}, cl.startServer
 	cl.useStores(map[string]string{})
-	_, err := daemon.Init(c.Context(), cl.config(), daemon.InitOptions{Name: "test"})
+	_, err := cluster.Init(c.Context(), cl.config(), cluster.InitOptions{Name: "test"})
 	cl.must(err)
 	cl.startAll()
 	return cl
@@ -69,7 +72,7 @@ func (t caseTB) Cleanup(f func())                  { t.c.Cleanup(f) }
 func (t caseTB) Errorf(format string, args ...any) { t.c.Errorf(format, args...) }
 
 // useStores takes an empty metastore, and a bucket with some objects.
-func (cl *cluster) useStores(objects map[string]string) {
+func (cl *seedCluster) useStores(objects map[string]string) {
 	dials := shipped.Dials()
 	dials.Shards = 1
 	cl.meta = memstores.Start(caseTB{c: cl.Case}, dials)
@@ -91,8 +94,8 @@ func (cl *cluster) useStores(objects map[string]string) {
 	}}
 }
 
-func (cl *cluster) config() daemon.Config {
-	return daemon.Config{
+func (cl *seedCluster) config() cluster.Config {
+	return cluster.Config{
 		Meta: cl.meta.Meta, Dials: cl.meta.Dials, Log: cl.Logger(), Unprobed: true,
 		S3: store.Config{Backend: cl.bucket}, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 	}
@@ -121,11 +124,11 @@ func (cl *processes) startAll() {
 }
 
 // startServer gives the star a new name, so that it settles nothing of the old one.
-func (cl *cluster) startServer(name string) {
+func (cl *seedCluster) startServer(name string) {
 	ctx, cancel := context.WithCancel(cl.Context())
 	config := cl.config()
 	config.Log = config.Log.With("server", name)
-	on, err := daemon.Open(ctx, config)
+	on, err := cluster.Open(ctx, config)
 	cl.must(err)
 	cl.lives++
 	id, parts, peers := fmt.Sprint(name, cl.lives), server.New(on.Log), api.StarTransport(nil).(*http.Transport)
@@ -137,7 +140,7 @@ func (cl *cluster) startServer(name string) {
 		peers.CloseIdleConnections()
 	}
 	_, err = parts.Start(ctx, on, server.Roles{
-		Stars: []daemon.StarConfig{{ID: id}}, Auditors: []daemon.AuditorConfig{{ID: id}}, API: api.Config{Stars: peers},
+		Stars: []star.Config{{ID: id}}, Auditors: []auditor.Config{{ID: id}}, API: api.Config{Stars: peers},
 		Declare: func(context.Context, *streams.Service) error { return nil },
 		Listen: func(api *http.ServeMux) (string, error) {
 			listener := memstores.NewListener(nil)
@@ -160,10 +163,10 @@ func (cl *processes) kill(names ...string) {
 }
 
 // restore loses the servers and the metastore, and restores the cluster from some objects.
-func (cl *cluster) restore(objects map[string]string) {
+func (cl *seedCluster) restore(objects map[string]string) {
 	cl.kill(serverNames...)
 	cl.useStores(objects)
-	_, err := daemon.Restore(cl.Context(), cl.config(), daemon.RestoreOptions{})
+	_, err := restore.Restore(cl.Context(), cl.config(), restore.Options{})
 	cl.must(err)
 	cl.startAll()
 }

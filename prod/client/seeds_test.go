@@ -57,7 +57,7 @@ func TestSeedsOfAWorker(t *testing.T) {
 }
 
 type seed struct {
-	*cluster
+	*seedCluster
 	producer *client.Client
 	over     *http.Transport
 	coverage *steptest.Coverage
@@ -111,7 +111,7 @@ var streamNames = []string{"u/a", "u/b", "u/a/ %\n?", "u/c", "outside"}
 
 func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 	s := &seed{
-		cluster: newCluster(c), live: map[string]*modelStream{}, records: map[string]*modelRecord{},
+		seedCluster: newCluster(c), live: map[string]*modelStream{}, records: map[string]*modelRecord{},
 		listedTails: map[listedAs]uint64{}, saved: map[streamKey]bool{}, toldGone: map[streamKey]bool{},
 	}
 	s.coverage, s.disk, s.over = coverage, memfs.New(1<<20), s.transport()

@@ -45,7 +45,7 @@ type Gauge struct {
 	Disk func() error
 	// MeasureDisk, unless nil, measures the disk of a metastore in this process. Set it before Run.
 	MeasureDisk func() meta.Disk
-	// Embedded and MostWaitingRows are those of daemon.Config. They must also be set before the first use.
+	// Embedded and MostWaitingRows are those of cluster.Config. They must also be set before the first use.
 	Embedded        bool
 	MostWaitingRows int64
 

@@ -14,7 +14,8 @@ import (
 	"nova/core/serve"
 	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/star"
 	"nova/prod/streams"
 )
 
@@ -46,27 +47,27 @@ func withholdRenewals(t *testing.T, embedded bool) {
 	ctx, stores := t.Context(), memstores.Start(t, shipped.Dials())
 	withheld := &withheldRenewals{Faults: stores.Meta.Faults}
 	stores.Meta.Faults = withheld
-	config := daemon.Config{
+	config := cluster.Config{
 		Meta: stores.Meta, S3: stores.S3, Buckets: stores.Buckets, Dials: stores.Dials,
 		Log: slog.New(slog.DiscardHandler), Unprobed: true, EmbedsMetastore: embedded,
 	}
-	_, err := daemon.Init(ctx, config, daemon.InitOptions{Name: "test"})
+	_, err := cluster.Init(ctx, config, cluster.InitOptions{Name: "test"})
 	must(err)
-	on, err := daemon.Open(ctx, config)
+	on, err := cluster.Open(ctx, config)
 	must(err)
 	defer on.Close()
 	p := New(config.Log)
 	defer p.Kill()
 	_, err = p.Start(ctx, on, Roles{
-		Stars:   []daemon.StarConfig{{ID: "a"}},
+		Stars:   []star.Config{{ID: "a"}},
 		Listen:  func(*http.ServeMux) (string, error) { return "http://a.invalid", nil },
 		Declare: func(context.Context, *streams.Service) error { return nil },
 	})
 	must(err)
-	star := p.serving[core.Standard].Load()
+	s := p.serving[core.Standard].Load()
 	id, err := p.Session.Create(ctx, serve.Spec{Bucket: "b", Name: "n"})
 	must(err)
-	_, err = star.Open(ctx, id)
+	_, err = s.Open(ctx, id)
 	must(err)
 	isRegistered := func() bool { return stores.Do(core.Get(keys.Star("a"))).Rev != 0 }
 
@@ -78,20 +79,20 @@ func withholdRenewals(t *testing.T, embedded bool) {
 		}
 		return
 	}
-	leader := star.Leader()
+	leader := s.Leader()
 	for second := range 60 {
 		withheld.on.Store(second < 20)
-		pending, err := star.Append(ctx, id, daemon.Bodies(nil))
+		pending, err := s.Append(ctx, id, star.Bodies(nil))
 		must(err)
 		_, err = pending.Wait(ctx)
 		must(err)
-		if time.Sleep(time.Second); !isRegistered() || star.Leader() != leader {
+		if time.Sleep(time.Second); !isRegistered() || s.Leader() != leader {
 			t.Fatalf("after %d seconds the star has lost its lease or its epoch", second+1)
 		}
 	}
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
-	if err := star.Close(ended); err == nil || isRegistered() {
+	if err := s.Close(ended); err == nil || isRegistered() {
 		t.Errorf("after a failed close, a successor must not wait for the lease: %v", err)
 	}
 }

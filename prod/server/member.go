@@ -9,8 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"nova/prod/daemon"
+	"nova/prod/auditor"
 	"nova/prod/roster"
+	"nova/prod/star"
 )
 
 // releaseWithin bounds how long a process that steps aside tries to give its leases back.
@@ -99,18 +100,18 @@ func (p *Process) standAside(ctx context.Context, view *roster.View, reason stri
 		p.roster.Announce(ctx, func(m *roster.Process) { m.Aside = reason })
 	}
 	if reason != "" && len(p.Stars) > 0 {
-		end := (*daemon.Star).Close // It acknowledges what it has taken, which needs the buckets.
+		end := (*star.Star).Close // It acknowledges what it has taken, which needs the buckets.
 		if len(view.Self.Failing) > 0 {
-			end = (*daemon.Star).Abandon
+			end = (*star.Star).Abandon
 		}
-		p.handOver(func(stars []*daemon.Star) { release(stars, end) })
+		p.handOver(func(stars []*star.Star) { release(stars, end) })
 	}
 	if audits := reason == "" || !view.HasOtherAuditor(); !audits {
 		p.parts.Lock()
 		auditors := p.Auditors
 		p.Auditors = nil
 		p.parts.Unlock()
-		release(auditors, (*daemon.Auditor).Close)
+		release(auditors, (*auditor.Auditor).Close)
 	} else if len(p.Auditors) == 0 {
 		if err := p.startAuditors(); err != nil {
 			return err
@@ -133,7 +134,7 @@ func release[T any](parts []T, end func(T, context.Context) error) {
 }
 
 // handOver takes the stars out of the process, which forwards every request from then on.
-func (p *Process) handOver(end func([]*daemon.Star)) {
+func (p *Process) handOver(end func([]*star.Star)) {
 	p.parts.Lock()
 	stars := p.Stars
 	p.Stars = nil
@@ -148,7 +149,7 @@ func (p *Process) handOver(end func([]*daemon.Star)) {
 func (p *Process) startStars() error {
 	for _, cfg := range p.roles.Stars {
 		cfg.URL, cfg.Counters = p.url, p.Counters
-		star, err := daemon.StartStar(p.cluster, cfg)
+		star, err := star.Start(p.cluster, cfg)
 		if err != nil {
 			return err
 		}
@@ -168,7 +169,7 @@ func (p *Process) startStars() error {
 func (p *Process) startAuditors() error {
 	for _, cfg := range p.roles.Auditors {
 		cfg.Counters = p.Counters
-		auditor, err := daemon.StartAuditor(p.cluster, cfg)
+		auditor, err := auditor.Start(p.cluster, cfg)
 		if err != nil {
 			return err
 		}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 )
 
 var (
@@ -15,7 +15,7 @@ var (
 )
 
 // NewMux returns a mux that answers /healthz and /readyz, for operators.
-func (p *Process) NewMux(c *daemon.Cluster) *http.ServeMux { return p.newMux(c, error.Error) }
+func (p *Process) NewMux(c *cluster.Cluster) *http.ServeMux { return p.newMux(c, error.Error) }
 
 // forClients leaves out the causes, which may name internal addresses.
 func forClients(err error) string {
@@ -25,7 +25,7 @@ func forClients(err error) string {
 	return "the process cannot use the metastore, a bucket or its peers: nova status says more, and so does /readyz at --metrics-listen"
 }
 
-func (p *Process) newMux(c *daemon.Cluster, explain func(error) string) *http.ServeMux {
+func (p *Process) newMux(c *cluster.Cluster, explain func(error) string) *http.ServeMux {
 	mux, probes := http.NewServeMux(), http.NewServeMux()
 	p.Probes(probes, c)
 	var healthz http.Handler = probes

@@ -15,7 +15,8 @@ import (
 	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/star"
 	"nova/prod/store"
 	"nova/prod/store/provider"
 )
@@ -53,18 +54,18 @@ func TestAReplicaThatLagsIsNoStaleCopy(t *testing.T) {
 		ctx, dials := t.Context(), shipped.Dials()
 		meta := memstores.Start(t, dials)
 		meta.AllowDamage() // Its judge does not see the objects.
-		config := daemon.Config{
+		config := cluster.Config{
 			Meta: meta.Meta, Dials: dials, Log: quiet, Unprobed: true,
 			S3: store.Config{Cloud: cloud}, Buckets: [core.Classes][]string{{"home", "second"}, {"home"}},
 		}
-		m, err := daemon.Init(ctx, config, daemon.InitOptions{Name: "test"})
+		m, err := cluster.Init(ctx, config, cluster.InitOptions{Name: "test"})
 		must(err)
 		create := func(stream string) {
 			t.Helper()
-			on, err := daemon.Open(ctx, config)
+			on, err := cluster.Open(ctx, config)
 			must(err)
 			defer on.Close()
-			session, err := daemon.NewSession(on, nil)
+			session, err := star.NewSession(on, nil)
 			must(err)
 			_, err = session.Create(ctx, serve.Spec{Bucket: "b", Name: stream})
 			must(errors.Join(err, session.Close(ctx)))
@@ -73,10 +74,10 @@ func TestAReplicaThatLagsIsNoStaleCopy(t *testing.T) {
 		home.Objects[m.ID+"/"+copies.RunsPrefix+"a"], missesTerms = "", true
 		mu.Unlock()
 		create("without the home")
-		must(daemon.CheckBucket(ctx, config, m, ""))
+		must(cluster.CheckBucket(ctx, config, m, ""))
 		create("while it lags")
 
-		p, err := daemon.ReadProgress(ctx, meta.Meta, m.Cluster)
+		p, err := cluster.ReadProgress(ctx, meta.Meta, m.Cluster)
 		must(err)
 		mu.Lock()
 		_, hasTerm := home.Objects[m.ID+"/"+keys.TermObject(p.Generation, p.Term)]
@@ -86,9 +87,9 @@ func TestAReplicaThatLagsIsNoStaleCopy(t *testing.T) {
 		}
 		m.Retired = []core.Store{"second"}
 		meta.Do(core.Txn(core.Put(keys.ClusterKey, m.Encode())))
-		if p, err = daemon.ReadProgress(ctx, meta.Meta, m.Cluster); err != nil || p.Several {
+		if p, err = cluster.ReadProgress(ctx, meta.Meta, m.Cluster); err != nil || p.Several {
 			t.Fatalf("the home is not the only bucket: %v", err)
 		}
-		must(daemon.CheckBucket(ctx, config, m, ""))
+		must(cluster.CheckBucket(ctx, config, m, ""))
 	})
 }

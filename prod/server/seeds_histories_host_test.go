@@ -15,15 +15,18 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	copies "nova/core/mirror"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/core/serve"
 	"nova/internal/retry"
 	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/meta"
 	"nova/prod/mirror"
+	"nova/prod/restore"
+	"nova/prod/star"
 	"nova/prod/star/records"
 	"nova/prod/store"
 	"nova/prod/store/provider"
@@ -41,12 +44,12 @@ type history struct {
 	last       *modelMetastore   // of the running server, or production's
 	runs       int
 
-	on     *daemon.Cluster
-	star   *daemon.Star // nil: no server runs
+	on     *cluster.Cluster
+	star   *star.Star // nil: no server runs
 	end    func(killed bool)
 	stream uint64
 
-	interruptAt restore.Phase // ends the servers whose restore reaches it; 0: none
+	interruptAt corerestore.Phase // ends the servers whose restore reaches it; 0: none
 }
 
 func newHistory(t *testing.T, c *steptest.Case) *history {
@@ -206,8 +209,8 @@ func (d processDatabase) mark(what string) error {
 	return nil
 }
 
-func (p *process) config(m *modelMetastore, b *modelBucket) daemon.Config {
-	return daemon.Config{
+func (p *process) config(m *modelMetastore, b *modelBucket) cluster.Config {
+	return cluster.Config{
 		Meta: processDatabase{m.stores.Meta, p, m}, Dials: p.dials, Log: quiet,
 		S3: p.s3(b), Buckets: [core.Classes][]string{{storeName}, {storeName}}, Unprobed: m.home == nil || m.home == b,
 	}
@@ -234,7 +237,7 @@ func (h *history) supervise(m *modelMetastore, b *modelBucket, server Server) (w
 
 func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error {
 	m.endLeases()
-	opened, ended := make(chan *daemon.Cluster), make(chan error, 1)
+	opened, ended := make(chan *cluster.Cluster), make(chan error, 1)
 	server.Log, server.Unready = quiet, func(string) {}
 	server.Connect = func(context.Context) (Connection, error) {
 		place := processDatabase{m.stores.Meta, p, m}
@@ -242,19 +245,19 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error 
 	}
 	ctx, cancel := context.WithTimeout(p.Context(), 30*time.Minute)
 	p.Cleanup(cancel)
-	server.RunRestore = func(ctx context.Context, c daemon.Config, o daemon.RestoreOptions) error {
+	server.RunRestore = func(ctx context.Context, c cluster.Config, o restore.Options) error {
 		progress := o.Progress
-		o.Progress = func(r restore.Report) {
+		o.Progress = func(r corerestore.Report) {
 			progress(r)
 			if p.interruptAt != 0 && r.Phase == p.interruptAt {
 				p.wasInterrupted.Store(true)
 				cancel()
 			}
 		}
-		_, err := daemon.Restore(ctx, c, o)
+		_, err := restore.Restore(ctx, c, o)
 		return err
 	}
-	server.Serve = func(ctx context.Context, on *daemon.Cluster) error {
+	server.Serve = func(ctx context.Context, on *cluster.Cluster) error {
 		opened <- on
 		<-ctx.Done()
 		return nil
@@ -266,9 +269,9 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error 
 	case p.on = <-opened:
 	}
 	p.Locked(func() { p.fault = "" })
-	star, err := daemon.StartStar(p.on, daemon.StarConfig{ID: "star"})
+	star, err := star.Start(p.on, star.Config{ID: "star"})
 	p.must(err)
-	auditor, err := daemon.StartAuditor(p.on, daemon.AuditorConfig{ID: "auditor"})
+	auditor, err := auditor.Start(p.on, auditor.Config{ID: "auditor"})
 	p.must(err)
 	p.star, p.end = star, func(killed bool) {
 		p.star, p.end = nil, func(bool) {}
@@ -287,7 +290,7 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error 
 }
 
 func (h *history) readRecords() (bodies []string) {
-	h.inSession(func(session *daemon.Session) {
+	h.inSession(func(session *star.Session) {
 		var err error
 		if h.stream == 0 {
 			h.stream, err = session.Create(h.Context(), serve.Spec{Bucket: "b", Name: "s"})
@@ -307,7 +310,7 @@ func (h *history) readRecords() (bodies []string) {
 func (h *history) appendRecord() {
 	b := h.last.home
 	body := fmt.Sprint(len(b.records), " of run ", b.run)
-	pending, err := h.star.Append(h.Context(), h.stream, daemon.Bodies([]byte(body)))
+	pending, err := h.star.Append(h.Context(), h.stream, star.Bodies([]byte(body)))
 	h.must(err)
 	_, err = pending.Wait(h.Context())
 	h.must(err)
@@ -333,7 +336,7 @@ func (h *history) runCopy(m *modelMetastore, asks string, isActive bool, from, t
 	config := p.config(m, from)
 	source := mirror.Source{Config: config.S3, Store: storeName}
 	source.IsStopped = func(ctx context.Context, of format.Membership) bool {
-		return daemon.IsStopped(ctx, config, storeName, of)
+		return restore.IsStopped(ctx, config, storeName, of)
 	}
 	source.Activity = func(context.Context) mirror.Activity {
 		return map[bool]mirror.Activity{true: mirror.Active, false: mirror.Inactive}[isActive]
@@ -343,7 +346,7 @@ func (h *history) runCopy(m *modelMetastore, asks string, isActive bool, from, t
 			if asks == "unreachable" {
 				return copies.Progress{}, steptest.ErrFault
 			}
-			return daemon.ReadProgress(ctx, config.Meta, of)
+			return cluster.ReadProgress(ctx, config.Meta, of)
 		}
 	}
 	target := mirror.Target{Open: func(context.Context) (store.Config, error) { return p.s3(to), nil }}

@@ -13,22 +13,23 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	copies "nova/core/mirror"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/testkit/steptest"
-	"nova/prod/daemon"
+	"nova/prod/restore"
+	"nova/prod/star"
 )
 
 // The steps of TestSeedsOfHistories that concern issued tokens and accepted losses.
 
-func (h *history) inSession(use func(*daemon.Session)) {
-	session, err := daemon.NewSession(h.on, nil)
+func (h *history) inSession(use func(*star.Session)) {
+	session, err := star.NewSession(h.on, nil)
 	h.must(err)
 	defer func() { _ = session.Close(h.Context()) }() // It holds no lease.
 	use(session)
 }
 
 func (h *history) commit(write core.Write) {
-	h.inSession(func(s *daemon.Session) {
+	h.inSession(func(s *star.Session) {
 		_, err := s.Commit(h.Context(), write)
 		h.must(err)
 	})
@@ -49,7 +50,7 @@ func (h *history) revokeToken() {
 }
 
 func (h *history) readTokens() (ids []string) {
-	h.inSession(func(s *daemon.Session) {
+	h.inSession(func(s *star.Session) {
 		from, end := keys.TokensRange()
 		rows, _, err := s.Scan(h.Context(), from, end, 1000)
 		h.must(err)
@@ -92,7 +93,7 @@ func (h *history) restoreOther(m *modelMetastore, b *modelBucket, server Server)
 	// Every starting server answers a question that it finds, such as the one that came with the copy.
 	writes = slices.DeleteFunc(writes, func(name string) bool { return strings.Contains(name, keys.AnswersPrefix) })
 	switch {
-	case !errors.Is(err, daemon.ErrTokensUndecided):
+	case !errors.Is(err, restore.ErrTokensUndecided):
 		h.Fatalf("a copy with issued tokens must be refused without a choice: %v", err)
 	case !strings.Contains(err.Error(), fmt.Sprintf(" %d issued token", len(b.tokens))):
 		h.Fatalf("the refusal must count the tokens %q: %v", b.tokens, err)
@@ -103,7 +104,7 @@ func (h *history) restoreOther(m *modelMetastore, b *modelBucket, server Server)
 	if server.Options.IssuedTokens == copies.RevokeTokens {
 		b.tokens, b.revoked = nil, slices.Concat(b.revoked, b.tokens)
 	}
-	h.interruptAt = steptest.Pick(h.Case, "interrupted", 0, 0, restore.Fencing, restore.BackingUp, restore.Finished)
+	h.interruptAt = steptest.Pick(h.Case, "interrupted", 0, 0, corerestore.Fencing, corerestore.BackingUp, corerestore.Finished)
 	if h.interruptAt != 0 {
 		h.note("an interrupted restore of a copy")
 		if _, err := h.supervise(m, b, server); err == nil {
@@ -117,7 +118,7 @@ func (h *history) restoreOther(m *modelMetastore, b *modelBucket, server Server)
 	h.mustServe(m, b, server)
 }
 
-var namedConsent = regexp.MustCompile(`--accept-loss=` + daemon.GenerationWord + `(\d+)`)
+var namedConsent = regexp.MustCompile(`--accept-loss=` + restore.GenerationWord + `(\d+)`)
 
 // followRefusal requires that a server's --accept-loss does not count, and gives it the value that the refusal names.
 func (h *history) followRefusal(m *modelMetastore, b *modelBucket, server *Server) {
@@ -163,7 +164,7 @@ func (h *history) loseAgain() {
 	aside, b := h.aside()
 	defer func() { aside.end(true) }()
 	aside.restore(b, h.last)
-	var flags daemon.RestoreOptions
+	var flags restore.Options
 	flags.AcceptLoss = true
 	for range 3 {
 		if !aside.last.shared && steptest.Pick(h.Case, "the flag is removed", false, false, true) {

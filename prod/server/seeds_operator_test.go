@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
 	copies "nova/core/mirror"
@@ -24,11 +24,15 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/gate"
 	"nova/prod/meta"
 	"nova/prod/meta/leases"
 	"nova/prod/mirror"
+	"nova/prod/restore"
+	"nova/prod/star"
 	"nova/prod/star/records"
 	"nova/prod/store"
 )
@@ -72,7 +76,7 @@ type operatorSeed struct {
 	copied, current      bool        // a run has written to the target; and has finished since the last server ended
 	undecided            bool        // a run was interrupted since then, perhaps after its last write
 
-	star            *daemon.Star // nil: no server runs
+	star            *star.Star // nil: no server runs
 	end             func(killed bool)
 	stream, records uint64
 	pausedUntil     core.Ms
@@ -115,7 +119,7 @@ type namedBucket struct {
 func (b namedBucket) Location() (bucket, address string) { return b.Name, b.address }
 
 // config is that of one process, whose requests to the bucket fail once it is dead.
-func (s *operatorSeed) config(bucket objects, isDead func() bool) daemon.Config {
+func (s *operatorSeed) config(bucket objects, isDead func() bool) cluster.Config {
 	call := func(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
 		if isDead() {
 			return core.Reply{}, steptest.ErrFault
@@ -126,7 +130,7 @@ func (s *operatorSeed) config(bucket objects, isDead func() bool) daemon.Config 
 		return steptest.Call(ctx, s.Case, name, effect)
 	}
 	target := namedBucket{&memstores.Directory{Name: "std", Call: call, Objects: bucket}, fmt.Sprint("/", s.moves)}
-	return daemon.Config{
+	return cluster.Config{
 		Meta: s.meta.Meta, Dials: s.dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
 		S3: store.Config{Backend: target}, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 	}
@@ -147,18 +151,18 @@ func (s *operatorSeed) start(bucket objects, server Server) error {
 			if left := leases.Left(row, granted, 0); left > granted || (left > 0) != outlasts {
 				s.Errorf("only a pause and the audit log outlast a restart, and no clock prolongs it: %s gets %d ms", row.Key, left)
 			}
-			return leases.Left(row, granted, daemon.WallClock())
+			return leases.Left(row, granted, cluster.WallClock())
 		})
 	}
 	var dead atomic.Bool
-	config, opened, ended := s.config(bucket, dead.Load), make(chan *daemon.Cluster), make(chan error, 1)
+	config, opened, ended := s.config(bucket, dead.Load), make(chan *cluster.Cluster), make(chan error, 1)
 	server.Log, server.Unready = config.Log, func(string) {}
 	server.Connect = func(context.Context) (Connection, error) { return Connection{Config: config, Close: func() {}}, nil }
-	server.RunRestore = func(ctx context.Context, c daemon.Config, o daemon.RestoreOptions) error {
-		_, err := daemon.Restore(ctx, c, o)
+	server.RunRestore = func(ctx context.Context, c cluster.Config, o restore.Options) error {
+		_, err := restore.Restore(ctx, c, o)
 		return err
 	}
-	server.Serve = func(ctx context.Context, on *daemon.Cluster) error {
+	server.Serve = func(ctx context.Context, on *cluster.Cluster) error {
 		opened <- on
 		<-ctx.Done()
 		return nil
@@ -178,30 +182,30 @@ func (s *operatorSeed) start(bucket objects, server Server) error {
 	}
 }
 
-func (s *operatorSeed) serve(ctx context.Context, on *daemon.Cluster, exit func(killed bool)) {
-	star, err := daemon.StartStar(on, daemon.StarConfig{ID: fmt.Sprint(s.decommissioned)})
+func (s *operatorSeed) serve(ctx context.Context, on *cluster.Cluster, exit func(killed bool)) {
+	leader, err := star.Start(on, star.Config{ID: fmt.Sprint(s.decommissioned)})
 	s.must(err)
-	auditor, err := daemon.StartAuditor(on, daemon.AuditorConfig{ID: "auditor"})
+	auditor, err := auditor.Start(on, auditor.Config{ID: "auditor"})
 	s.must(err)
-	s.star, s.current, s.undecided = star, false, false
+	s.star, s.current, s.undecided = leader, false, false
 	s.end = func(killed bool) {
 		s.star, s.end = nil, func(bool) {}
 		defer exit(killed)
 		if killed {
-			star.Kill()
+			leader.Kill()
 			auditor.Kill()
 		} else {
-			s.must(errors.Join(star.Close(ctx), auditor.Close(ctx), on.LastBackup(ctx, lastBackupWithin)))
+			s.must(errors.Join(leader.Close(ctx), auditor.Close(ctx), on.LastBackup(ctx, lastBackupWithin)))
 		}
 	}
-	session, err := daemon.NewSession(on, nil)
+	session, err := star.NewSession(on, nil)
 	s.must(err)
 	defer func() { _ = session.Close(ctx) }() // It holds no lease.
 	if s.stream == 0 {
 		s.stream, err = session.Create(ctx, serve.Spec{Bucket: "b", Name: "s"})
 		s.must(err)
 	}
-	next, err := star.Open(ctx, s.stream)
+	next, err := leader.Open(ctx, s.stream)
 	s.must(err)
 	var read uint64
 	_, err = session.Read(ctx, s.stream, 0, 0, func(*records.Record) error { read++; return nil })
@@ -218,7 +222,7 @@ func (s *operatorSeed) ensureRunning() {
 
 func (s *operatorSeed) append() {
 	s.ensureRunning()
-	pending, err := s.star.Append(s.Context(), s.stream, daemon.Bodies([]byte("record")))
+	pending, err := s.star.Append(s.Context(), s.stream, star.Bodies([]byte("record")))
 	s.must(err)
 	_, err = pending.Wait(s.Context())
 	s.must(err)
@@ -251,7 +255,7 @@ func (s *operatorSeed) copyWith(mishap string) {
 	}
 	from, to := s.config(s.home, never), s.config(s.target, func() bool { return left.Add(-1) < 0 })
 	source := mirror.Source{Config: from.S3, Store: "std"}
-	source.IsStopped = func(ctx context.Context, m format.Membership) bool { return daemon.IsStopped(ctx, from, "std", m) }
+	source.IsStopped = func(ctx context.Context, m format.Membership) bool { return restore.IsStopped(ctx, from, "std", m) }
 	source.Activity = func(context.Context) mirror.Activity {
 		seen := map[bool]mirror.Activity{true: mirror.Active, false: mirror.Inactive}[s.star != nil]
 		if mishap == "overtaken by a start" {
@@ -274,7 +278,7 @@ func (s *operatorSeed) move() {
 		config := s.config(s.target, never)
 		config.OpenWithin = openWithin
 		s.large.Store(true)
-		on, err := daemon.Open(s.Context(), config)
+		on, err := cluster.Open(s.Context(), config)
 		s.large.Store(false)
 		s.must(err)
 		on.Close()
@@ -369,20 +373,20 @@ func (f failingScan) Rows(ctx context.Context, rev int64, from, end string, limi
 func (s *operatorSeed) openWithoutProgress(bucket objects) {
 	config := s.config(bucket, never)
 	config.Meta = failingScan{config.Meta, steptest.Pick(s.Case, "unreadable", keys.TermKey, keys.StampKey)}
-	on, err := daemon.Open(s.Context(), config)
+	on, err := cluster.Open(s.Context(), config)
 	if err == nil {
 		on.Close()
 	}
-	if !daemon.IsTransient(err) {
+	if !restore.IsTransient(err) {
 		s.Fatalf("a start that cannot check its bucket must be tried again: %v", err)
 	}
 }
 
 // command runs an operator's command, in a process of its own.
-func (s *operatorSeed) command(looks bool, do func(context.Context, *daemon.Cluster) error) {
+func (s *operatorSeed) command(looks bool, do func(context.Context, *cluster.Cluster) error) {
 	config := s.config(s.home, never)
 	config.ReadOnly = looks
-	on, err := daemon.Open(s.Context(), config)
+	on, err := cluster.Open(s.Context(), config)
 	s.must(err)
 	defer on.Close()
 	s.must(do(s.Context(), on))
@@ -390,17 +394,17 @@ func (s *operatorSeed) command(looks bool, do func(context.Context, *daemon.Clus
 
 func (s *operatorSeed) pause() {
 	s.ensureRunning()
-	s.command(true, func(ctx context.Context, on *daemon.Cluster) (err error) {
-		s.pausedUntil, err = daemon.PauseDuties(ctx, on.Metadata, pauseLasts, "a seed", keys.Reap)
-		return errors.Join(err, daemon.CopyPauses(ctx, on))
+	s.command(true, func(ctx context.Context, on *cluster.Cluster) (err error) {
+		s.pausedUntil, err = auditor.PauseDuties(ctx, on.Metadata, pauseLasts, "a seed", keys.Reap)
+		return errors.Join(err, auditor.CopyPauses(ctx, on))
 	})
 }
 
 func (s *operatorSeed) resume() {
 	s.ensureRunning()
 	s.pausedUntil = 0
-	s.command(true, func(ctx context.Context, on *daemon.Cluster) error {
-		return errors.Join(daemon.ResumeDuties(ctx, on.Metadata, keys.Reap), daemon.CopyPauses(ctx, on))
+	s.command(true, func(ctx context.Context, on *cluster.Cluster) error {
+		return errors.Join(auditor.ResumeDuties(ctx, on.Metadata, keys.Reap), auditor.CopyPauses(ctx, on))
 	})
 }
 
@@ -410,10 +414,10 @@ func (s *operatorSeed) decommission() {
 	s.end(false)
 	for range 2 {
 		time.Sleep(time.Duration(s.dials.RequestLife) * time.Millisecond)
-		s.command(false, func(ctx context.Context, on *daemon.Cluster) error {
-			session, err := daemon.NewSession(on, nil)
+		s.command(false, func(ctx context.Context, on *cluster.Cluster) error {
+			session, err := star.NewSession(on, nil)
 			s.must(err)
-			_, _, err = daemon.Decommission(ctx, session.Cluster, admin.Order{Star: fmt.Sprint(s.decommissioned)}, nil)
+			_, _, err = admin.Decommission(ctx, session.Cluster, coreadmin.Order{Star: fmt.Sprint(s.decommissioned)}, nil)
 			return errors.Join(err, session.Close(ctx))
 		})
 	}
@@ -425,7 +429,7 @@ func (s *operatorSeed) decommission() {
 
 func (s *operatorSeed) checkOrders() {
 	const slack = 1000 // in which a lease that is over ends
-	paused, left := s.meta.Do(core.Get(keys.Pause(keys.Reap))).Outcome == core.OK, s.pausedUntil-daemon.WallClock()
+	paused, left := s.meta.Do(core.Get(keys.Pause(keys.Reap))).Outcome == core.OK, s.pausedUntil-cluster.WallClock()
 	if (left > 0 && !paused) || (left < -slack && paused) {
 		s.Fatalf("a pause must last until its end, and no longer: %d ms are left, and it exists: %t", left, paused)
 	}

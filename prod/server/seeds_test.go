@@ -20,10 +20,12 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/gate"
 	"nova/prod/meta"
+	"nova/prod/restore"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/store"
 )
 
@@ -37,8 +39,8 @@ func TestSeedsOfStarts(t *testing.T) {
 		flag := steptest.Pick(c, "flag", "--restore", "", "--take-over")
 		server.Restore, server.TakeOver, server.Shared = flag == "--restore", flag == "--take-over", s.shared && flag != "--take-over"
 		server.Options.Cluster = steptest.Pick(c, "--cluster", "", "test")
-		server.RunRestore = func(ctx context.Context, config daemon.Config, o daemon.RestoreOptions) error {
-			_, err := daemon.Restore(ctx, config, o)
+		server.RunRestore = func(ctx context.Context, config cluster.Config, o restore.Options) error {
+			_, err := restore.Restore(ctx, config, o)
 			return err
 		}
 		isUnattended := server.TakeOver || server.Restore && server.Shared
@@ -61,7 +63,7 @@ func TestSeedsOfStarts(t *testing.T) {
 		if s.obstacle == "" {
 			s.end = steptest.Pick[error](c, "it ends with", nil, meta.ErrLockLost, s2.Errorf(s2.CodeUnavailable, "later"), errMisconfigured)
 		}
-		steptest.Options(coverage, c, server, "Options") // The seeds of package daemon draw those.
+		steptest.Options(coverage, c, server, "Options") // The seeds of package seeds draw those.
 		want, before := 1, s.generations()
 		if !mayServe {
 			want = 0
@@ -88,7 +90,7 @@ var errMisconfigured = errors.New("a flag or a file is wrong")
 type startSeed struct {
 	*steptest.Case
 	*memstores.Table
-	config                 daemon.Config
+	config                 cluster.Config
 	bucket                 *memstores.Directory
 	state, place, obstacle string
 	shared                 bool
@@ -108,20 +110,20 @@ func (s *startSeed) must(err error) {
 }
 
 func newStartSeed(c *steptest.Case) *startSeed {
-	s, dials := &startSeed{Case: c, shared: steptest.Pick(c, "shared", false, true)}, daemon.Brisk()
+	s, dials := &startSeed{Case: c, shared: steptest.Pick(c, "shared", false, true)}, cluster.Brisk()
 	c.Latency, dials.Shards = time.Millisecond, 1
 	s.outage = steptest.Pick(c, "outage lasts", 100*time.Millisecond, 4*gate.CheckEvery(&dials)+2*probeEvery)
 	s.Table, s.bucket = memstores.NewTable(&dials, s.call), &memstores.Directory{Name: "std", Call: s.call, Objects: map[string]string{}}
-	s.config = daemon.Config{
+	s.config = cluster.Config{
 		Meta: s, Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
 		S3: store.Config{Backend: s.bucket}, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 	}
 	ctx, goBack := c.Context(), map[string]func(){"current": func() {}, "empty": s.Snapshot()}
-	_, err := daemon.Init(ctx, s.config, daemon.InitOptions{Name: "test"})
+	_, err := cluster.Init(ctx, s.config, cluster.InitOptions{Name: "test"})
 	s.must(err)
-	on, err := daemon.Open(ctx, s.config)
+	on, err := cluster.Open(ctx, s.config)
 	s.must(err)
-	session, err := daemon.NewSession(on, nil)
+	session, err := star.NewSession(on, nil)
 	s.must(err)
 	c.Locked(func() { goBack["rolled back"] = s.Snapshot() })
 	_, err = session.Create(ctx, serve.Spec{Bucket: "b", Name: "s"})
@@ -175,9 +177,9 @@ func (s *startSeed) connect(context.Context) (c Connection, err error) {
 	return c, err
 }
 
-func (s *startSeed) serve(ctx context.Context, on *daemon.Cluster) error {
+func (s *startSeed) serve(ctx context.Context, on *cluster.Cluster) error {
 	s.endOutage()
-	session, err := daemon.NewSession(on, nil)
+	session, err := star.NewSession(on, nil)
 	s.must(err)
 	_, err = session.Lookup(ctx, "b", "s")
 	s.must(errors.Join(err, session.Close(ctx)))

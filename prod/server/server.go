@@ -11,9 +11,10 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/retry"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/gate"
 	"nova/prod/meta"
+	"nova/prod/restore"
 	"nova/prod/s2"
 	"nova/prod/start"
 	"nova/prod/store"
@@ -35,7 +36,7 @@ type Server struct {
 	// Options has the flags that say what to restore. Those that accept a loss hold only for a metastore that
 	// is empty when the process starts: they were given for that loss. The restore also ignores those with which a
 	// server has served before.
-	Options daemon.RestoreOptions
+	Options restore.Options
 	// RefuseNew, unless it is nil, is why the server may not create a cluster.
 	RefuseNew error
 	Log       *slog.Logger
@@ -44,10 +45,10 @@ type Server struct {
 	CheckFiles func() error
 	// Connect is called for each attempt, since the database may have lost its schema.
 	Connect func(context.Context) (Connection, error)
-	// RunRestore is daemon.Restore with a report for the operator.
-	RunRestore func(context.Context, daemon.Config, daemon.RestoreOptions) error
+	// RunRestore is restore.Restore with a report for the operator.
+	RunRestore func(context.Context, cluster.Config, restore.Options) error
 	// Serve runs the roles until its context ends, or a part fails.
-	Serve func(context.Context, *daemon.Cluster) error
+	Serve func(context.Context, *cluster.Cluster) error
 	// Unready is told why the server does not serve, in words that clients may read.
 	Unready func(why string)
 
@@ -63,7 +64,7 @@ type Server struct {
 
 // Connection is a metastore and the buckets, for one attempt.
 type Connection struct {
-	daemon.Config
+	cluster.Config
 	Name string // of the metastore, for messages
 	// Place tells the database of a Shared server from its copies.
 	Place  Place
@@ -138,7 +139,7 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 		return d, false, err
 	}
 	c.OpenWithin = openWithin
-	on, err := daemon.Open(ctx, c.Config)
+	on, err := cluster.Open(ctx, c.Config)
 	if err != nil {
 		return s.fail(s.unlessRepeated(a.classify(ctx, err), err)), false, err
 	}
@@ -147,7 +148,7 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 	clear(s.denied[:])
 	s.heardServing, s.heardLost, s.superseded = time.Time{}, time.Time{}, time.Time{}
 	if s.Options.AcceptLoss || !s.Shared { // Another server of a database may still have the flag.
-		daemon.NoteConsent(ctx, on.Buckets, s.Options.AcceptLoss)
+		restore.NoteConsent(ctx, on.Buckets, s.Options.AcceptLoss)
 	}
 	if s.Shared { // A standby that is promoted under running servers serves the cluster from then on.
 		on.OnEachConnection(a.Place.MarkPlace)
@@ -184,7 +185,7 @@ func classify(err error) start.Failure {
 	switch {
 	case errors.Is(err, ErrUnreachable), ofStore && fault.Unavailable():
 		return start.Unanswered
-	case changed, errors.Is(err, gate.ErrReplaced), errors.Is(err, meta.ErrLockLost), errors.Is(err, errFailedRead), daemon.IsTransient(err),
+	case changed, errors.Is(err, gate.ErrReplaced), errors.Is(err, meta.ErrLockLost), errors.Is(err, errFailedRead), restore.IsTransient(err),
 		s2.HasCode(err, s2.CodeUnavailable): // From an init file.
 		return start.Temporary
 	}
@@ -225,7 +226,7 @@ func deniedRequest(err error) (_ core.Kind, denied bool) {
 // metastoreBy returns the state that an error has shown.
 func metastoreBy(err error) (_ start.Metastore, shown bool) {
 	switch {
-	case errors.Is(err, daemon.ErrRestoring):
+	case errors.Is(err, cluster.ErrRestoring):
 		return start.Unfinished, true
 	case errors.Is(err, gate.ErrSuperseded):
 		return start.Superseded, true

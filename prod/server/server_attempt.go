@@ -11,9 +11,11 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/cluster"
 	"nova/prod/gate"
 	"nova/prod/meta"
+	"nova/prod/restore"
 	"nova/prod/start"
 )
 
@@ -82,7 +84,7 @@ func (a *attempt) prepare(ctx context.Context) (d start.Decision, err error) {
 			if err = a.restore(ctx, d); err == nil {
 				err = a.applySettings(ctx)
 			}
-			if !errors.Is(err, daemon.ErrOldFormat) {
+			if !errors.Is(err, cluster.ErrOldFormat) {
 				return d, err
 			}
 			a.facts = start.Facts{Mode: a.mode(), Served: a.served != "", Metastore: start.Current, Place: start.Original}
@@ -105,7 +107,7 @@ func (a *attempt) prepare(ctx context.Context) (d start.Decision, err error) {
 
 func (a *attempt) init(ctx context.Context) (format.Membership, error) {
 	name := cmp.Or(a.cluster.Name, a.Buckets[core.Standard][0])
-	return daemon.Init(ctx, a.Config, daemon.InitOptions{Name: name, RefuseNew: a.RefuseNew, Within: initWithin, Checked: a.Checked})
+	return cluster.Init(ctx, a.Config, cluster.InitOptions{Name: name, RefuseNew: a.RefuseNew, Within: initWithin, Checked: a.Checked})
 }
 
 // applySettings gives a restored cluster the server's format, grace periods and new buckets, as any other start does.
@@ -141,8 +143,8 @@ func (a *attempt) examineEmpty(ctx context.Context) error {
 	switch {
 	case err != nil:
 	case unfinished > 0:
-		if a.learn(daemon.ErrRestoring); !a.Shared && a.mode() != start.Plain {
-			a.facts.Attempt, err = daemon.CompareRestore(ctx, a.Config, a.options())
+		if a.learn(cluster.ErrRestoring); !a.Shared && a.mode() != start.Plain {
+			a.facts.Attempt, err = restore.CompareRestore(ctx, a.Config, a.options())
 		}
 	case a.Options.Cluster != "" && a.served == "": // If the buckets lack it, their address is wrong.
 		a.facts.Metastore, a.cause = start.Lost, fmt.Errorf("--cluster names %s, and %s is empty: add --restore, or leave --cluster out to make a new one", a.Options.Cluster, a.Name)
@@ -181,12 +183,12 @@ func (a *attempt) examine(ctx context.Context) error {
 		return err
 	}
 	if a.mayBeCopy() || (a.facts.Metastore == start.Current && a.Receipt != "") { // A question precedes the check of Init.
-		err = daemon.CheckBucket(ctx, a.Config, a.cluster, a.Receipt)
+		err = cluster.CheckBucket(ctx, a.Config, a.cluster, a.Receipt)
 	}
 	if err != nil || !a.mayBeCopy() || !a.Shared {
 		return err // The copy of a directory asks even if it is outdated: its refusal would advise a restore.
 	}
-	if a.learn(daemon.CheckMetastore(ctx, a.Config)) { // Init reports any other error, or removes its cause.
+	if a.learn(cluster.CheckMetastore(ctx, a.Config)) { // Init reports any other error, or removes its cause.
 		return nil
 	}
 	return a.noteUse(ctx)
@@ -230,7 +232,7 @@ func (a *attempt) noteUse(ctx context.Context) error {
 
 // learn reports whether an error has shown another state of the metastore.
 func (a *attempt) learn(err error) bool {
-	if errors.Is(err, daemon.ErrOldFormat) && !errors.Is(err, daemon.ErrFormat0) {
+	if errors.Is(err, cluster.ErrOldFormat) && !errors.Is(err, cluster.ErrFormat0) {
 		a.facts.Metastore, a.facts.Format, a.cause = start.Current, start.OldOwn, err
 		if a.Shared {
 			a.facts.Format = start.OldShared
@@ -238,7 +240,7 @@ func (a *attempt) learn(err error) bool {
 		return true
 	}
 	state, shown := metastoreBy(err)
-	if a.facts.Metastore == start.Empty && errors.Is(err, daemon.ErrOnlyInBucket) {
+	if a.facts.Metastore == start.Empty && errors.Is(err, cluster.ErrOnlyInBucket) {
 		state, shown = start.Lost, true
 	}
 	if shown {
@@ -248,21 +250,21 @@ func (a *attempt) learn(err error) bool {
 }
 
 // options says what to restore, and what may be missing.
-func (a *attempt) options() daemon.RestoreOptions {
+func (a *attempt) options() restore.Options {
 	o := a.Options
 	switch {
 	case a.served != "":
-		o = daemon.RestoreOptions{Cluster: a.served}
+		o = restore.Options{Cluster: a.served}
 	case len(a.cluster.Stores) > 0:
-		o = daemon.RestoreOptions{Cluster: a.cluster.ID, IssuedTokens: o.IssuedTokens}
+		o = restore.Options{Cluster: a.cluster.ID, IssuedTokens: o.IssuedTokens}
 	}
 	o.Serves = true
 	return o
 }
 
-func (a *attempt) contender() *daemon.Contender {
+func (a *attempt) contender() *restore.Contender {
 	if a.watchdog.contender.Load() == nil {
-		a.watchdog.contender.Store(daemon.Contend(a.Config, a.options(), a.facts.HasClaim()))
+		a.watchdog.contender.Store(restore.Contend(a.Config, a.options(), a.facts.HasClaim()))
 	}
 	return a.watchdog.contender.Load()
 }
@@ -320,7 +322,7 @@ func (a *attempt) restore(ctx context.Context, d start.Decision) error {
 func (a *attempt) upgrade(ctx context.Context, d start.Decision) error {
 	a.Unready("the server is upgrading the cluster's format")
 	a.Log.Warn(string(d.Reason)+": upgrading it, after which earlier releases refuse it", "to", format.Newest().String())
-	return daemon.Upgrade(ctx, a.Config, daemon.UpgradeOptions{Offline: true, Report: func(step string) { a.Log.Info("upgrade: " + step) }})
+	return admin.Upgrade(ctx, a.Config, admin.UpgradeOptions{Offline: true, Report: func(step string) { a.Log.Info("upgrade: " + step) }})
 }
 
 // explain says why the server waits or is refused, and what a person can do.
@@ -340,7 +342,7 @@ func (a *attempt) explain(d start.Decision) error {
 	case d.Mark:
 		return fmt.Errorf("processes of the cluster are running on another database than %s, such as %s: %s", a.Name, a.who, remedies)
 	}
-	return fmt.Errorf("processes of the cluster are running, such as %s: %w", a.who, daemon.ErrAlive)
+	return fmt.Errorf("processes of the cluster are running, such as %s: %w", a.who, restore.ErrAlive)
 }
 
 // classify also blames a metastore that fails now, whatever the error says.

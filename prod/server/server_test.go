@@ -12,7 +12,7 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/memstores"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/store"
 )
 
@@ -41,8 +41,8 @@ func TestAServerWaitsForABucketThatIsAway(t *testing.T) {
 func TestAServerServesOnceItsBucketIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stores, log := memstores.Start(t, core.SpecDials()), slog.New(slog.DiscardHandler)
-		cfg := daemon.Config{Meta: stores.Meta, S3: stores.S3, Buckets: stores.Buckets, Dials: stores.Dials, Log: log, Unprobed: true}
-		if _, err := daemon.Init(t.Context(), cfg, daemon.InitOptions{Name: "test"}); err != nil {
+		cfg := cluster.Config{Meta: stores.Meta, S3: stores.S3, Buckets: stores.Buckets, Dials: stores.Dials, Log: log, Unprobed: true}
+		if _, err := cluster.Init(t.Context(), cfg, cluster.InitOptions{Name: "test"}); err != nil {
 			t.Fatal(err)
 		}
 		back := time.Now().Add(5 * time.Minute)
@@ -60,7 +60,7 @@ func TestAServerServesOnceItsBucketIsBack(t *testing.T) {
 			Log:     log,
 			Unready: func(string) {},
 			Connect: func(context.Context) (Connection, error) { return Connection{Config: cfg, Close: func() {}}, nil },
-			Serve: func(context.Context, *daemon.Cluster) error {
+			Serve: func(context.Context, *cluster.Cluster) error {
 				served = time.Now()
 				cancel()
 				return nil

@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"nova/core/keys"
-	"nova/core/restore"
-	"nova/prod/daemon"
+	corerestore "nova/core/restore"
+	"nova/prod/cluster"
 	"nova/prod/gate"
 	"nova/prod/meta"
+	"nova/prod/restore"
 	"nova/prod/roster"
 )
 
@@ -28,7 +29,7 @@ const (
 // that is stuck, since that keeps the turn from a server that could finish.
 type watchdog struct {
 	connection atomic.Uint64 // the first; see meta.MayUseConnection
-	contender  atomic.Pointer[daemon.Contender]
+	contender  atomic.Pointer[restore.Contender]
 
 	mu         sync.Mutex
 	progress   progress
@@ -38,12 +39,12 @@ type watchdog struct {
 
 // progress is what changes while a restore advances.
 type progress struct {
-	phase restore.Phase
+	phase corerestore.Phase
 	done  int64
 }
 
 // start returns the context of an attempt. By default it may be stuck for a minute.
-func (w *watchdog) start(outer context.Context, c *daemon.Config) (_ context.Context, stop func()) {
+func (w *watchdog) start(outer context.Context, c *cluster.Config) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(outer)
 	patience := 2 * gate.CheckEvery(&c.Dials)
 	var watching sync.WaitGroup
@@ -88,7 +89,7 @@ func (w *watchdog) probe(ctx context.Context, db meta.Database) error {
 }
 
 // note is the Progress of a restore.
-func (w *watchdog) note(r restore.Report) {
+func (w *watchdog) note(r corerestore.Report) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.retries[1] = r.Retries

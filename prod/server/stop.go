@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"nova/prod/daemon"
 	"nova/prod/roster"
+	"nova/prod/star"
 )
 
 // Run ends the process in good order. If another server can take its streams, it first
@@ -21,7 +21,7 @@ import (
 //  2. closes its stars, which acknowledge what they have taken, and
 //  3. forwards its clients' requests until Roles.ShutdownDelay is over.
 //
-// Only then do its listeners close; see daemon.Shutdown. The last server ends with a backup instead, if it
+// Only then do its listeners close; see Shutdown. The last server ends with a backup instead, if it
 // has an auditor.
 func (p *Process) Run() (err error) {
 	if p.roster == nil {
@@ -32,8 +32,8 @@ func (p *Process) Run() (err error) {
 	if serves && view.Current && view.HasOtherServer() {
 		delay := time.After(p.roles.ShutdownDelay)
 		p.roster.Announce(context.Background(), func(m *roster.Process) { m.Stopping = true })
-		p.handOver(func(stars []*daemon.Star) {
-			only := daemon.NewShutdown(p.Log)
+		p.handOver(func(stars []*star.Star) {
+			only := NewShutdown(p.Log)
 			only.Stars = stars
 			err = only.Run()
 		})
@@ -163,7 +163,7 @@ func closeAtOnce(c net.Conn) {
 	_ = c.Close() // The server notices, and reports the connection as closed.
 }
 
-// Shutdown implements daemon.Door.
+// Shutdown implements Door.
 func (d door) Shutdown(ctx context.Context) error {
 	ended := d.requests.ended.Load()
 	for range roster.Ticks(ctx, quietFor) {

@@ -13,21 +13,22 @@ import (
 	"nova/prod/access/tenant"
 	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/s2"
 	"nova/prod/streams"
 	"nova/prod/usage"
 )
 
 // tellUndo answers client.UndoHeader. It is called before the request has any effect.
-func tellUndo(on *daemon.Cluster, answer http.ResponseWriter, request *http.Request) {
+func tellUndo(on *cluster.Cluster, answer http.ResponseWriter, request *http.Request) {
 	if len(request.Header[client.UndoHeader]) > 0 {
 		answer.Header().Set(client.UndoHeader, fmt.Sprint(int64(on.Now()-1), " ", int64(on.UndoWindow())))
 	}
 }
 
 // checkCluster answers client.ClusterHeader, and reports whether the request is meant for this cluster.
-func checkCluster(on *daemon.Cluster, api *api.Config, left *quotas, answer http.ResponseWriter, request *http.Request) bool {
+func checkCluster(on *cluster.Cluster, api *api.Config, left *quotas, answer http.ResponseWriter, request *http.Request) bool {
 	meant := request.Header.Get(client.ClusterHeader)
 	if meant == "" {
 		return true
@@ -72,7 +73,7 @@ func newQuotas(storedBytes int64) *quotas {
 }
 
 // of returns nil if there is no limit, or no measurement. The limit itself still holds then.
-func (q *quotas) of(ctx context.Context, on *daemon.Cluster, id tenant.ID) *int64 {
+func (q *quotas) of(ctx context.Context, on *cluster.Cluster, id tenant.ID) *int64 {
 	if q.storedBytes == 0 || !q.measurements.Allow() {
 		return nil
 	}
@@ -86,7 +87,7 @@ func (q *quotas) of(ctx context.Context, on *daemon.Cluster, id tenant.ID) *int6
 }
 
 // ServePast serves a cluster's past by the API, and returns its client. No other can connect.
-func ServePast(p *daemon.Past, options ...client.Option) (_ *client.Client, stop func()) {
+func ServePast(p *restore.Past, options ...client.Option) (_ *client.Client, stop func()) {
 	door := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
 	server := &http.Server{Handler: api.New(api.Config{Service: streams.OfPast(p)})}
 	go func() { _ = server.Serve(door) }() // It ends only by Close.

@@ -9,7 +9,7 @@ import (
 	"nova/prod/access"
 	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
 )
 
@@ -29,7 +29,7 @@ func TestAQuestionForTheClusterFailsIfItsTokenCannotBeChecked(t *testing.T) {
 	question.Header.Set("Authorization", "Bearer "+access.NewToken("t"))
 	for code, goesOn := range map[s2.Code]bool{s2.CodeHotServer: false, s2.CodeRateLimited: false, s2.CodeAuthn: true} {
 		answer := httptest.NewRecorder()
-		got := checkCluster(&daemon.Cluster{Base: &daemon.Base{}}, &api.Config{Service: uncheckedTokens{code: code}}, newQuotas(0), answer, question)
+		got := checkCluster(&cluster.Cluster{Base: &cluster.Base{}}, &api.Config{Service: uncheckedTokens{code: code}}, newQuotas(0), answer, question)
 		if got != goesOn || !goesOn && !s2.HasCode(s2.DecodeError(answer.Code, answer.Body.Bytes()), code) {
 			t.Errorf("after %s the request goes on: %t, with status %d", code, got, answer.Code)
 		}

@@ -16,10 +16,12 @@ import (
 	"nova/core"
 	"nova/prod/access/tenant"
 	"nova/prod/api"
+	"nova/prod/auditor"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/roster"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/streams"
 	"nova/prod/usage"
 )
@@ -27,9 +29,9 @@ import (
 // Process is the running parts of one process. Each part joins the Shutdown as it starts, so Run
 // also ends a process whose start has failed.
 type Process struct {
-	*daemon.Shutdown
+	*Shutdown
 	Log      *slog.Logger
-	Counters *daemon.Counters
+	Counters *cluster.Counters
 
 	failed   chan error
 	broken   atomic.Bool // A part has failed.
@@ -37,7 +39,7 @@ type Process struct {
 	wasReady atomic.Bool
 
 	// Start sets these.
-	cluster *daemon.Cluster
+	cluster *cluster.Cluster
 	roles   Roles
 	roster  *roster.Roster
 	service *streams.Service // nil without stars
@@ -46,7 +48,7 @@ type Process struct {
 
 	// Start, then the supervisor, and then Run change Stars and Auditors. They hold parts for that.
 	parts                sync.Mutex
-	serving              [core.Classes]atomic.Pointer[daemon.Star]
+	serving              [core.Classes]atomic.Pointer[star.Star]
 	supervisor, reporter task
 	requests             requests // of the API
 	idle                 idleConnections
@@ -54,7 +56,7 @@ type Process struct {
 
 // New returns a process without parts.
 func New(log *slog.Logger) *Process {
-	return &Process{Shutdown: daemon.NewShutdown(log), Log: log, Counters: &daemon.Counters{}, failed: make(chan error, 1)}
+	return &Process{Shutdown: NewShutdown(log), Log: log, Counters: &cluster.Counters{}, failed: make(chan error, 1)}
 }
 
 // Fail ends Wait with an error, unless another has come first.
@@ -101,10 +103,10 @@ func (p *Process) NewServer(l net.Listener, h http.Handler) *http.Server {
 
 // Roles is what a process runs. Without stars, only Auditors is read.
 type Roles struct {
-	Auditors []daemon.AuditorConfig
-	Stars    []daemon.StarConfig // at most one of a class
-	API      api.Config          // Start sets all but Domain, Location and Stars.
-	Tokens   string              // the file of tokens; "": everything is allowed
+	Auditors []auditor.Config
+	Stars    []star.Config // at most one of a class
+	API      api.Config    // Start sets all but Domain, Location and Stars.
+	Tokens   string        // the file of tokens; "": everything is allowed
 	// TenantLimits bound what the holders of issued tokens use of this process.
 	TenantLimits api.TenantLimits
 	// Together keeps streams on one server; see streams.Service.
@@ -120,13 +122,13 @@ type Roles struct {
 }
 
 // Start starts the roles on an open cluster, and returns the URL of the stars.
-func (p *Process) Start(ctx context.Context, on *daemon.Cluster, r Roles) (url string, err error) {
+func (p *Process) Start(ctx context.Context, on *cluster.Cluster, r Roles) (url string, err error) {
 	go func() { p.Fail(on.WatchFormat()) }() // It returns nil only once the cluster is closed.
 	if r.API.Stars == nil {
 		r.API.Stars = api.StarTransport(nil)
 	}
 	p.cluster, p.roles = on, r
-	if p.roster, err = daemon.NewRoster(on, p.Counters, r.name(), r.API.Stars); err != nil {
+	if p.roster, err = NewRoster(on, p.Counters, r.name(), r.API.Stars); err != nil {
 		return "", err
 	}
 	if len(r.Stars) == 0 {
@@ -152,12 +154,12 @@ func (p *Process) join(ctx context.Context) {
 // would otherwise get 404, which clients do not retry.
 const basinsWithin = 3 * time.Second
 
-func (p *Process) startServer(ctx context.Context, on *daemon.Cluster, r Roles) (err error) {
-	p.Session, err = daemon.NewSession(on, p.Counters)
+func (p *Process) startServer(ctx context.Context, on *cluster.Cluster, r Roles) (err error) {
+	p.Session, err = star.NewSession(on, p.Counters)
 	if err != nil {
 		return err
 	}
-	p.service = streams.New(p.Session, func(c core.Class) *daemon.Star { return p.serving[c].Load() })
+	p.service = streams.New(p.Session, func(c core.Class) *star.Star { return p.serving[c].Load() })
 	p.service.Limits, p.service.Roster, p.service.Together = r.Stars[0].Batch, p.roster, r.Together
 	r.API.Tenants = &on.BasinUsage().Tenants
 	measure := func(ctx context.Context, id tenant.ID) (int64, error) { return usage.MeasureTenant(ctx, on, id) }
@@ -180,7 +182,7 @@ func (p *Process) startServer(ctx context.Context, on *daemon.Cluster, r Roles) 
 }
 
 // serveAPI holds requests until open is closed.
-func (p *Process) serveAPI(on *daemon.Cluster, service api.Service, r Roles, open <-chan struct{}) (url string, err error) {
+func (p *Process) serveAPI(on *cluster.Cluster, service api.Service, r Roles, open <-chan struct{}) (url string, err error) {
 	config := r.API
 	config.Service, config.Ending, config.Log = service, p.Begun(), p.Log
 	config.Usage, config.Headers = on.BasinUsage(), p.Counters

@@ -11,13 +11,14 @@ import (
 	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/human"
 	"nova/internal/shipped"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/driver"
 	"nova/prod/pressure/erasure"
+	"nova/prod/restore"
 )
 
 // Backups is how well etcd is backed up.
@@ -36,7 +37,7 @@ const staleBackups = 12
 // backups lists the backups in the stores that answer in time.
 func (o *Overview) backups(ctx context.Context) (b Backups, all outlook, err error) {
 	all.dials, err = o.auditorsDials(ctx)
-	all.Outlook = erasure.Of(&all.dials, &backup.List{}, daemon.WallClock())
+	all.Outlook = erasure.Of(&all.dials, &backup.List{}, cluster.WallClock())
 	b.UndoWindow = o.Dials.ReadGrace
 	if err != nil {
 		return b, all, err
@@ -78,7 +79,7 @@ func (o *Overview) backups(ctx context.Context) (b Backups, all outlook, err err
 		}), options)
 	}
 	all.Outlook = erasure.Of(&all.dials, &list, all.Now)
-	all.holds = daemon.ReadHolds(&list, inUse, func(step driver.StepFunc) {
+	all.holds = restore.ReadHolds(&list, inUse, func(step driver.StepFunc) {
 		_ = driver.Run(ctx, step, options) // A hold that is not read has no name.
 	})
 	return b, all, nil
@@ -146,7 +147,7 @@ func (o *Overview) tellFloor(ctx context.Context, e *Explanation, key string, du
 	if b, _, err := o.backups(ctx); err != nil || !b.Known || row.Rev <= b.Floor {
 		return
 	}
-	if due <= daemon.WallClock() {
+	if due <= cluster.WallClock() {
 		e.is("garbage: it waits for a backup of the metastore")
 	}
 	e.tell(0, "the object is deleted only once all backups of the undo window know that it is dead, which is not so yet: see %s",
@@ -163,12 +164,12 @@ func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settle
 	for i, r := range rows {
 		generation, badKey := keys.ParseRestored(r.Key)
 		restored, badValue := format.DecodeRestored(r.Val)
-		if badKey != nil || badValue != nil || !k.HasInc || !restore.Orphaned(generation, restored, k.Inc) || k.Key() <= restored.Swept {
+		if badKey != nil || badValue != nil || !k.HasInc || !corerestore.Orphaned(generation, restored, k.Inc) || k.Key() <= restored.Swept {
 			continue
 		}
 		e.tell(restored.At, "the metastore was restored from a backup that is older than the object. Its records are read from where they were then")
 		e.watched("marker", r.Key, restored.At, 0)
-		if i < restore.Held(rows) {
+		if i < corerestore.Held(rows) {
 			e.is("left over from before a restore: it may hold lost records, and stays until you delete it")
 			e.tell(0, "%s has it deleted if other settled objects have all its records", o.Spell.Command("nova reclaim"))
 			return true, nil
@@ -179,7 +180,7 @@ func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settle
 		}
 		// The sweep waits until the backups from before the restore have left the undo window.
 		at := max(restored.At+o.Dials.OrphanGrace, all.Gone(restored.At+o.Dials.ReadGrace, 0).At)
-		e.is("left over from before a restore: it goes %s, unless it is the only copy of live records", When(at, daemon.WallClock()))
+		e.is("left over from before a restore: it goes %s, unless it is the only copy of live records", When(at, cluster.WallClock()))
 		e.goes(at)
 		return true, nil
 	}

@@ -11,7 +11,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 )
 
 func TestStatusTellsTheAgeOfBackups(t *testing.T) { synctest.Test(t, testStatusTellsTheAgeOfBackups) }
@@ -35,7 +36,7 @@ func testWhyAnObjectWaitsForABackup(t *testing.T) {
 		core.Put(keys.ChainTrim("star", 1), format.ChainTrim{Rewritten: 1, RewrittenAt: 1000}.Encode()))
 	for _, want := range []string{"garbage: it waits for a backup", "garbage: it waits for a backup", "garbage: it goes"} {
 		b.why(o, slot, want)
-		_, err := daemon.BackUp(b.ctx, b.cluster)
+		_, err := restore.BackUp(b.ctx, b.cluster)
 		b.must(err)
 	}
 	b.put(core.Put(keys.ChainTrim("star", 1), format.ChainTrim{Rewritten: 1, RewrittenAt: format.DeletionBegun}.Encode()))
@@ -51,7 +52,7 @@ func testWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {
 	o := b.open()
 	o.Dials.ReadGrace = 0 // Two backups span the undo window.
 	object := keys.Settled{Bucket: "b", Stream: 7, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 9}).Key()
-	marker := keys.DueReap(keys.ShardOfObject(object, o.Dials.Shards), daemon.WallClock()-5000, object)
+	marker := keys.DueReap(keys.ShardOfObject(object, o.Dials.Shards), cluster.WallClock()-5000, object)
 	b.put(core.Put(marker, format.ReapMarker{Confirmed: true}.Encode()))
 	for backups := range backup.Retained + 1 {
 		for _, what := range []string{object, marker} {
@@ -61,7 +62,7 @@ func testWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {
 				t.Errorf("after %d backups:\n%s", backups, text(&e))
 			}
 		}
-		_, err := daemon.BackUp(b.ctx, b.cluster)
+		_, err := restore.BackUp(b.ctx, b.cluster)
 		b.must(err)
 	}
 }
@@ -79,14 +80,14 @@ func testWhyAnObjectIsLeftOverFromBeforeARestore(t *testing.T) {
 		"stays until you delete it":                {Generation: 1, Rev: 8, Lossy: true},
 		"nothing watches it":                       {Generation: 1, Rev: 9}, // The backup has its intent.
 	} {
-		restored.At = daemon.WallClock()
+		restored.At = cluster.WallClock()
 		b.put(core.Put(keys.Restored(2), restored.Encode()))
 		if e, err := o.Why(b.ctx, object); err != nil || !strings.Contains(text(&e), want) {
 			t.Errorf("no %q (%v):\n%s", want, err, text(&e))
 		}
 	}
 	const minute = core.Ms(60_000)
-	now := daemon.WallClock()
+	now := cluster.WallClock()
 	b.put(core.Put(keys.Restored(2), format.Restored{Generation: 1, Rev: 8, At: now}.Encode()))
 	o.Dials.OrphanGrace = 60 * minute
 	for _, window := range []core.Ms{10 * minute, 600 * minute} {

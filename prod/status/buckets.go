@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/admin"
 )
 
 // Bucket is a store, and what the cluster has in it.
@@ -25,7 +25,7 @@ const MostMisplaced = 1000
 
 // Buckets lists the cluster's buckets, the home first.
 func (o *Overview) Buckets(ctx context.Context) ([]Bucket, error) {
-	nodes, err := daemon.Nodes(ctx, o.Metadata)
+	nodes, err := admin.Nodes(ctx, o.Metadata)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (o *Overview) Buckets(ctx context.Context) ([]Bucket, error) {
 			}
 		}
 		if s.Answers && !s.Home {
-			page, err := o.stores[name].Do(ctx, core.List(name, admin.SettledPrefix, "", MostMisplaced), nil)
+			page, err := o.stores[name].Do(ctx, core.List(name, coreadmin.SettledPrefix, "", MostMisplaced), nil)
 			if b.Misplaced = len(page.Items); err != nil {
 				b.Answers, b.Problem = false, err.Error()
 			}

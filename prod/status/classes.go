@@ -4,14 +4,14 @@ import (
 	"slices"
 
 	"nova/core"
-	"nova/prod/daemon"
+	"nova/prod/admin"
 )
 
 // unservedClasses lists the storage classes that no living star has, if any star lives.
-func unservedClasses(stars []daemon.Node) []string {
+func unservedClasses(stars []admin.Node) []string {
 	unserved := []string{}
 	for class := range core.Class(core.Classes) {
-		if !slices.ContainsFunc(stars, func(n daemon.Node) bool { return n.Alive && slices.Contains(n.Classes, class.String()) }) {
+		if !slices.ContainsFunc(stars, func(n admin.Node) bool { return n.Alive && slices.Contains(n.Classes, class.String()) }) {
 			unserved = append(unserved, class.String())
 		}
 	}

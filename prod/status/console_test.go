@@ -16,7 +16,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
 )
 
 // get asks a console for a part of its page.
@@ -49,7 +49,7 @@ func testConsole(t *testing.T) {
 	const evil = `<script>alert("1")</script>`
 	b.append(evil, "one", "two")
 	b.put(core.Put(keys.Park(keys.Reap, "due/reap/x"), format.Parked{Reason: "why", At: 1}.Encode()))
-	_, err := daemon.PauseDuties(b.ctx, b.cluster.Metadata, time.Hour, evil, keys.GC)
+	_, err := auditor.PauseDuties(b.ctx, b.cluster.Metadata, time.Hour, evil, keys.GC)
 	b.must(err)
 	c, before := console(t, b.config), b.newest()
 	for _, want := range []struct{ part, has string }{
@@ -90,7 +90,7 @@ func testConsoleDrawsALife(t *testing.T) {
 	if !e.Life.Known() || e.Life.Lives[0].To < e.Life.Lives[0].From || e.Life.Object != found(t, &e, "chain/") {
 		t.Fatalf("its slot lives %+v", e.Life)
 	}
-	a, err := daemon.StartAuditor(b.cluster, daemon.AuditorConfig{ID: "a"})
+	a, err := auditor.Start(b.cluster, auditor.Config{ID: "a"})
 	b.must(err)
 	e = b.why(o, "b/n@0", "in object data/")
 	b.must(a.Close(b.ctx))

@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/cluster"
 	"nova/prod/meta"
 )
 
-func nowMs() core.Ms { return daemon.WallClock() }
+func nowMs() core.Ms { return cluster.WallClock() }
 
 // statusView is a status as the page shows it.
 type statusView struct {
@@ -25,7 +26,7 @@ type statusView struct {
 	Charts  []chart
 	Clients []chart
 	Usage   []usageLine
-	Stars   []daemon.Node // without those of which nothing is left
+	Stars   []admin.Node // without those of which nothing is left
 }
 
 func viewOf(s *Status, points []point) statusView {
@@ -61,7 +62,7 @@ var words = template.FuncMap{
 	"moment":  func(at core.Ms) string { return Moment(at).String() },
 	"short":   short,
 	"span":    func(n core.Ms) string { return Span(n).String() },
-	"star":    func(n daemon.Node) string { return strings.TrimPrefix(starLine(&n, nil), n.Name+"  ") },
+	"star":    func(n admin.Node) string { return strings.TrimPrefix(starLine(&n, nil), n.Name+"  ") },
 	"when":    When,
 	"number":  number,
 	"limits":  limitLines,

@@ -9,7 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/remedy"
-	"nova/prod/daemon"
+	"nova/prod/admin"
 )
 
 // Damage counts what readers, duties and scrubs have found missing or damaged.
@@ -52,9 +52,9 @@ const mostDamageFacts = 10
 
 // tellDamage says which of the wanted records of a stream have no intact copy. It reports whether
 // there are any.
-func (o *Overview) tellDamage(ctx context.Context, e *Explanation, id uint64, wanted func(*daemon.MissingRange) bool) (found bool, err error) {
+func (o *Overview) tellDamage(ctx context.Context, e *Explanation, id uint64, wanted func(*admin.MissingRange) bool) (found bool, err error) {
 	told := 0
-	err = daemon.DamageIn(ctx, o.Metadata, id, func(m daemon.MissingRange) error {
+	err = admin.DamageIn(ctx, o.Metadata, id, func(m admin.MissingRange) error {
 		if !wanted(&m) {
 			return nil
 		}

@@ -9,7 +9,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/human"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
 )
 
 // DutyState is how a duty fares.
@@ -61,7 +61,7 @@ var abouts = [keys.Queues]string{
 
 // duty reads what is due in a queue.
 func (o *Overview) duty(ctx context.Context, q keys.Queue) (Duty, error) {
-	b, err := daemon.BacklogOf(ctx, o.Metadata, q)
+	b, err := auditor.BacklogOf(ctx, o.Metadata, q)
 	return Duty{Name: q.String(), About: abouts[q], Due: b.Due, Oldest: b.Oldest, Next: b.Next}, err
 }
 
@@ -69,7 +69,7 @@ func (o *Overview) duty(ctx context.Context, q keys.Queue) (Duty, error) {
 const worksFor = core.Ms(5 * 60_000)
 
 // follow judges how the duty fares, by the diaries of the auditors that live.
-func (d *Duty) follow(now core.Ms, works []auditlog.Work, auditors []Auditor, pauses []daemon.Pause, dials *core.Dials) {
+func (d *Duty) follow(now core.Ms, works []auditlog.Work, auditors []Auditor, pauses []auditor.Pause, dials *core.Dials) {
 	perMs, done, failed := 0.0, int64(0), int64(0)
 	uncertain, grownFor := false, core.Ms(0)
 	for _, w := range works {
@@ -96,7 +96,7 @@ func (d *Duty) follow(now core.Ms, works []auditlog.Work, auditors []Auditor, pa
 	if slices.Contains([]string{keys.TrimCheck.String(), keys.Reap.String(), keys.Orphan.String()}, d.Name) {
 		long = max(long, 4*dials.BackupEvery) // Twice the wait for the backups that allow a delete.
 	}
-	switch i := slices.IndexFunc(pauses, func(p daemon.Pause) bool { return p.Duty == d.Name }); {
+	switch i := slices.IndexFunc(pauses, func(p auditor.Pause) bool { return p.Duty == d.Name }); {
 	case i >= 0:
 		d.State, d.Why = Paused, pauses[i].Reason
 		d.Next = max(d.Next, pauses[i].Until)

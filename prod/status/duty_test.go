@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/prod/admin"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
 )
 
 func TestAGrowingBacklogIsNotPromisedToClear(t *testing.T) {
@@ -26,7 +26,7 @@ func TestAGrowingBacklogIsNotPromisedToClear(t *testing.T) {
 		if err := json.Unmarshal([]byte(page), &works); err != nil {
 			t.Fatal(err)
 		}
-		s := Status{Stars: []daemon.Node{{Alive: true}}, Auditors: []Auditor{{Name: "a"}}, Duties: []Duty{{Name: "retention", Due: 1000}}}
+		s := Status{Stars: []admin.Node{{Alive: true}}, Auditors: []Auditor{{Name: "a"}}, Duties: []Duty{{Name: "retention", Due: 1000}}}
 		s.Duties[0].follow(1, works, s.Auditors, nil, &dials)
 		s.judge(&Config{})
 		var table strings.Builder

@@ -7,19 +7,20 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
 	"nova/prod/pressure/erasure"
+	"nova/prod/restore"
 )
 
 // outlook is what deletion depends on, with the holds by name.
 type outlook struct {
 	erasure.Outlook
 	dials core.Dials // of the auditors
-	holds []daemon.Held
+	holds []restore.Held
 }
 
 // with returns the outlook for bytes that need some duties.
-func (o outlook) with(pauses []daemon.Pause, duties ...string) *outlook {
+func (o outlook) with(pauses []auditor.Pause, duties ...string) *outlook {
 	for _, p := range pauses {
 		if slices.Contains(duties, p.Duty) {
 			o.PausedUntil = max(o.PausedUntil, p.Until)
@@ -62,7 +63,7 @@ func (o *Overview) readOutlook(ctx context.Context) (*outlook, error) {
 	if len(auditors) == 0 {
 		all.Stalls = append(all.Stalls, "no auditor runs, so nothing is deleted")
 	}
-	pauses, err := daemon.Pauses(ctx, o.Metadata)
+	pauses, err := auditor.Pauses(ctx, o.Metadata)
 	return all.with(pauses, keys.Teardown.String(), keys.Denorm.String(), keys.TrimCheck.String(), keys.Reap.String()), err
 }
 

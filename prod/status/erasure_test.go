@@ -11,8 +11,11 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/api/unfinished"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/s2"
+	"nova/prod/star"
 )
 
 // hasBytes reports whether any object has a text.
@@ -34,9 +37,9 @@ func TestAnErasureIsConfirmed(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t)
 			id, o := b.append("n", "personal data"), b.open()
-			a, err := daemon.StartAuditor(b.cluster, daemon.AuditorConfig{ID: "a"})
+			a, err := auditor.Start(b.cluster, auditor.Config{ID: "a"})
 			b.must(err)
-			s, err := daemon.NewSession(b.cluster, nil)
+			s, err := star.NewSession(b.cluster, nil)
 			b.must(err)
 			b.why(o, "b/n@0", "in object data/")
 			if holdFor > 0 {
@@ -47,11 +50,11 @@ func TestAnErasureIsConfirmed(t *testing.T) {
 				_, err = s.Trim(b.ctx, id, 1)
 				b.must(err)
 			}
-			promised := daemon.WallClock() + 3*3_600_000
+			promised := cluster.WallClock() + 3*3_600_000
 			for ; b.hasBytes("personal data"); time.Sleep(2 * time.Minute) {
 				e := b.why(o, what, "")
-				if !strings.Contains(e.State, "bytes may remain until") || daemon.WallClock() > promised+2*o.Dials.PollEvery {
-					t.Fatalf("at %s the bytes exist, were to go by %s, and:\n%s", Moment(daemon.WallClock()), Moment(promised), text(&e))
+				if !strings.Contains(e.State, "bytes may remain until") || cluster.WallClock() > promised+2*o.Dials.PollEvery {
+					t.Fatalf("at %s the bytes exist, were to go by %s, and:\n%s", Moment(cluster.WallClock()), Moment(promised), text(&e))
 				}
 				var last core.Ms
 				for _, f := range e.Facts {
@@ -71,11 +74,11 @@ func TestAnErasureIsConfirmed(t *testing.T) {
 // hold leaves the hold of an interrupted recovery of b/n.
 func (b *bench) hold(lasts time.Duration) {
 	time.Sleep(time.Second)
-	var o daemon.RestoreOptions
-	o.Until = daemon.WallClock()
-	c := daemon.Config{S3: b.config.S3, Buckets: b.config.Buckets, Dials: b.config.Dials, Log: b.cluster.Log, Unprobed: true}
-	about := daemon.Recovery{At: o.Until, Basin: "b", Stream: "n", ToBasin: "b", ToStream: "back"}
-	past, err := daemon.OpenPast(b.ctx, c, o, daemon.Hold{For: lasts, About: about})
+	var o restore.Options
+	o.Until = cluster.WallClock()
+	c := cluster.Config{S3: b.config.S3, Buckets: b.config.Buckets, Dials: b.config.Dials, Log: b.cluster.Log, Unprobed: true}
+	about := restore.Recovery{At: o.Until, Basin: "b", Stream: "n", ToBasin: "b", ToStream: "back"}
+	past, err := restore.OpenPast(b.ctx, c, o, restore.Hold{For: lasts, About: about})
 	b.must(err)
 	past.Close()
 }
@@ -88,7 +91,7 @@ func TestStatusShowsUnfinishedRecoveries(t *testing.T) {
 		closed := format.Stream{Bucket: "b", Name: "n", DeleteOnEmpty: s2.UnfinishedSecs * 1000, Request: string(unfinished.MarkOf("key"))}
 		object := keys.Settled{Bucket: "b", Stream: 7, Epoch: 1}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 9}).Key()
 		b.put(core.Put(keys.Stream(id), closed.Encode()),
-			core.Put(keys.DueReap(0, daemon.WallClock(), object), format.ReapMarker{Confirmed: true}.Encode()))
+			core.Put(keys.DueReap(0, cluster.WallClock(), object), format.ReapMarker{Confirmed: true}.Encode()))
 		time.Sleep(21 * time.Minute)
 		s := StatusOf(b.ctx, b.config)
 		reasonWith(t, &s, "the unfinished recovery of b/n holds all garbage until")
@@ -104,14 +107,14 @@ func TestAHoldDoesNotStopADeletionThatHasBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
 		b.hold(time.Hour)
-		for _, rewrittenAt := range []core.Ms{daemon.WallClock(), format.DeletionBegun} {
+		for _, rewrittenAt := range []core.Ms{cluster.WallClock(), format.DeletionBegun} {
 			b.put(core.Put(keys.ChainHead("star", 1), format.ChainHead{State: format.ChainSettled, Checkpoint: 2, Cut: 2}.Encode()),
 				core.Put(keys.ChainTrim("star", 1), format.ChainTrim{Trimmed: 1, Rewritten: 2, RewrittenAt: rewrittenAt}.Encode()))
 			var e Explanation
-			_, err := b.open().tellRemains(b.ctx, &e, deadRecords{writtenBy: daemon.WallClock()})
+			_, err := b.open().tellRemains(b.ctx, &e, deadRecords{writtenBy: cluster.WallClock()})
 			b.must(err)
 			begun := rewrittenAt == format.DeletionBegun
-			if strings.Contains(text(&e), "hold") == begun || (e.Facts[0].At <= daemon.WallClock()) != begun {
+			if strings.Contains(text(&e), "hold") == begun || (e.Facts[0].At <= cluster.WallClock()) != begun {
 				t.Errorf("the deletion has begun: %t\n%s", begun, text(&e))
 			}
 		}

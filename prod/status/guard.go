@@ -7,8 +7,8 @@ import (
 
 	"nova/internal/human"
 	"nova/internal/remedy"
+	"nova/prod/admin"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
 )
 
 // Works reads how the duties of every auditor fare, and adds the name of its stream to each objection.
@@ -17,7 +17,7 @@ func (o *Overview) Works(ctx context.Context) ([]auditlog.Work, error) {
 	for _, w := range works {
 		for i := range w.Objections.First {
 			x := &w.Objections.First[i]
-			if stream := daemon.StreamIn(ctx, o.Metadata, x.Text); stream != "" {
+			if stream := admin.StreamIn(ctx, o.Metadata, x.Text); stream != "" {
 				x.Text += ". The stream is " + stream
 			}
 		}

@@ -12,7 +12,7 @@ import (
 
 	"nova/core"
 	"nova/internal/remedy"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/meta"
 	"nova/prod/store"
 )
@@ -52,7 +52,7 @@ var ErrNotWanted = errors.New("nobody wants to know")
 
 // Overview looks at one cluster. Many goroutines may use it.
 type Overview struct {
-	*daemon.Metadata
+	*cluster.Metadata
 	config   Config
 	endpoint *store.Endpoint // nil: the stores are not reached
 	noStores error           // why
@@ -66,7 +66,7 @@ func Open(ctx context.Context, c Config) (*Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	cl, err := daemon.OpenMetastore(ctx, meta, c.Dials, quiet)
+	cl, err := cluster.OpenMetastore(ctx, meta, c.Dials, quiet)
 	if err != nil {
 		return nil, err
 	}

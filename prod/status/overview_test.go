@@ -15,14 +15,16 @@ import (
 	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
+	"nova/prod/star"
 )
 
 // bench is a cluster on stores in memory, and how it is looked at.
 type bench struct {
 	t       *testing.T
 	ctx     context.Context
-	cluster *daemon.Cluster
+	cluster *cluster.Cluster
 	config  Config
 	stores  *memstores.Stores
 }
@@ -35,10 +37,10 @@ func newBench(t *testing.T) *bench {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)
 	t.Cleanup(cancel)
 	b.ctx = ctx
-	cfg := daemon.Config{Meta: s.Meta, S3: s.S3, Buckets: s.Buckets, Dials: s.Dials, Log: slog.New(slog.DiscardHandler), Unprobed: true}
-	_, err := daemon.Init(ctx, cfg, daemon.InitOptions{Name: "test"})
+	cfg := cluster.Config{Meta: s.Meta, S3: s.S3, Buckets: s.Buckets, Dials: s.Dials, Log: slog.New(slog.DiscardHandler), Unprobed: true}
+	_, err := cluster.Init(ctx, cfg, cluster.InitOptions{Name: "test"})
 	b.must(err)
-	cluster, err := daemon.Open(ctx, cfg)
+	cluster, err := cluster.Open(ctx, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,21 +84,21 @@ func (b *bench) newest() (rev int64) {
 // append makes a stream and appends records to it, by a star that closes afterwards.
 func (b *bench) append(name string, records ...string) (id uint64) {
 	b.t.Helper()
-	s, err := daemon.NewSession(b.cluster, nil)
+	s, err := star.NewSession(b.cluster, nil)
 	b.must(err)
 	id, err = s.Create(b.ctx, serve.Spec{Bucket: "b", Name: name})
 	b.must(err)
-	star, err := daemon.StartStar(b.cluster, daemon.StarConfig{ID: "s1"})
+	leader, err := star.Start(b.cluster, star.Config{ID: "s1"})
 	b.must(err)
-	_, err = star.Open(b.ctx, id)
+	_, err = leader.Open(b.ctx, id)
 	b.must(err)
 	for _, r := range records {
-		p, err := star.Append(b.ctx, id, daemon.Bodies([]byte(r)))
+		p, err := leader.Append(b.ctx, id, star.Bodies([]byte(r)))
 		b.must(err)
 		_, err = p.Wait(b.ctx)
 		b.must(err)
 	}
-	b.must(star.Close(b.ctx))
+	b.must(leader.Close(b.ctx))
 	b.must(s.Close(b.ctx))
 	return id
 }
@@ -114,7 +116,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) { synctest.Test(t, testStatusSaysWh
 func testStatusSaysWhatIsWrong(t *testing.T) {
 	b := newBench(t)
 	b.append("n", "one", "two")
-	past := daemon.WallClock() - 3_600_000
+	past := cluster.WallClock() - 3_600_000
 	b.put(core.Put(keys.DueReap(0, past, "data/b/x"), format.ReapMarker{}.Encode()),
 		core.Put(keys.Park(keys.Reap, "due/reap/x"), format.Parked{Reason: "why", At: past}.Encode()))
 	before := b.newest()
@@ -150,7 +152,7 @@ func testStatusSaysWhatIsWrong(t *testing.T) {
 
 // How a duty fares follows from its backlog and from the diaries of the auditors that live.
 func TestADutyThatStandsStill(t *testing.T) {
-	d := daemon.Local()
+	d := cluster.Local()
 	now, long := core.Ms(10_000_000), 2*d.JobDeadline
 	lives := []Auditor{{Name: "a-1"}}
 	work := func(process string, w auditlog.DutyWork) []auditlog.Work {
@@ -199,9 +201,9 @@ func testAPauseStopsAndEnds(t *testing.T) {
 	}
 	polls := time.Duration(b.config.Dials.PollEvery) * time.Millisecond
 	for _, end := range []string{"by itself", "by a word"} {
-		_, err := daemon.PauseDuties(b.ctx, b.cluster.Metadata, time.Hour, "a drill", keys.Settle, keys.Teardown)
+		_, err := auditor.PauseDuties(b.ctx, b.cluster.Metadata, time.Hour, "a drill", keys.Settle, keys.Teardown)
 		b.must(err)
-		a, err := daemon.StartAuditor(b.cluster, daemon.AuditorConfig{ID: "a"}) // It cannot have missed the pause.
+		a, err := auditor.Start(b.cluster, auditor.Config{ID: "a"}) // It cannot have missed the pause.
 		b.must(err)
 		b.put(core.Put(keys.DueSettle(0, 1, "s", 1), format.SettleMarker{}.Encode()), core.Put(keys.DueTeardown(0, 1, 7, false), format.TeardownMarker{}.Encode()))
 		time.Sleep(5 * polls)
@@ -221,9 +223,9 @@ func testAPauseStopsAndEnds(t *testing.T) {
 			t.Errorf("printed:\n%s", &text)
 		}
 		if end == "by a word" {
-			b.must(daemon.ResumeDuties(b.ctx, b.cluster.Metadata, keys.Settle, keys.Teardown))
+			b.must(auditor.ResumeDuties(b.ctx, b.cluster.Metadata, keys.Settle, keys.Teardown))
 		} else {
-			_, err := daemon.PauseDuties(b.ctx, b.cluster.Metadata, 5*time.Second, "a shorter drill", keys.Settle, keys.Teardown)
+			_, err := auditor.PauseDuties(b.ctx, b.cluster.Metadata, 5*time.Second, "a shorter drill", keys.Settle, keys.Teardown)
 			b.must(err)
 		}
 		for stands(keys.Settle) || stands(keys.Teardown) {

@@ -12,7 +12,8 @@ import (
 	"nova/core/keys"
 	"nova/internal/human"
 	"nova/internal/remedy"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/auditor"
 	"nova/prod/meta"
 )
 
@@ -148,11 +149,11 @@ func (s *Status) printParts(w io.Writer) {
 }
 
 // isWorthALine leaves out the stars of which nothing is left to do.
-func isWorthALine(n *daemon.Node) bool {
+func isWorthALine(n *admin.Node) bool {
 	return n.Alive || n.ToAbsorb > 0 || n.ToTrim > 0 || n.Unsettled > 0
 }
 
-func starLine(n *daemon.Node, spell remedy.Speller) string {
+func starLine(n *admin.Node, spell remedy.Speller) string {
 	line := n.Name + "  " + n.State
 	if len(n.Classes) > 0 {
 		line += ", " + strings.Join(n.Classes, " and ")
@@ -173,7 +174,7 @@ func starLine(n *daemon.Node, spell remedy.Speller) string {
 // start again after a decommission.
 func isOfServe(star string) bool { return strings.HasPrefix(star, "serve-") }
 
-func replicasOf(n *daemon.Node) string {
+func replicasOf(n *admin.Node) string {
 	return fmt.Sprintf("%d of %d replicas", len(n.Replicas), n.ConfiguredReplicas)
 }
 
@@ -262,10 +263,10 @@ func goes(g *Garbage, now core.Ms) string {
 }
 
 // pausesOf says what is paused, a line for all duties that were paused together.
-func pausesOf(all []daemon.Pause) (lines []string) {
+func pausesOf(all []auditor.Pause) (lines []string) {
 	for len(all) > 0 {
 		first, names := all[0], []string{}
-		all = slices.DeleteFunc(slices.Clone(all), func(p daemon.Pause) bool {
+		all = slices.DeleteFunc(slices.Clone(all), func(p auditor.Pause) bool {
 			together := p.Since == first.Since && p.By == first.By
 			if together {
 				names = append(names, p.Duty)

@@ -13,7 +13,7 @@ import (
 	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/api/unfinished"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 )
 
 // Closed is a stream, or a basin, that refuses clients until its recovery has finished.
@@ -75,7 +75,7 @@ func (o *Overview) judgeRecoveries(s *Status) {
 	}
 }
 
-func (o *Overview) holdLine(h daemon.Held) string {
+func (o *Overview) holdLine(h restore.Held) string {
 	if h.Basin == "" {
 		return fmt.Sprintf("a recovery that does not name its stream holds all garbage until %s, or until it has finished", Moment(h.Until))
 	}
@@ -102,7 +102,7 @@ func nameOf(basin, stream string) string {
 }
 
 // recoverCommand returns the command that resumes a recovery, with some further flags.
-func recoverCommand(spell remedy.Speller, r daemon.Recovery, flags ...string) string {
+func recoverCommand(spell remedy.Speller, r restore.Recovery, flags ...string) string {
 	words := append([]string{spell.Command("nova basin recover")}, flags...)
 	flag := func(name, value string) {
 		if value != "" {

@@ -4,14 +4,15 @@ import (
 	"strings"
 	"testing"
 
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 )
 
 func TestAStatusOffersOnlyToResumeARecovery(t *testing.T) {
-	o := &Overview{Metadata: &daemon.Metadata{Base: &daemon.Base{}}}
+	o := &Overview{Metadata: &cluster.Metadata{Base: &cluster.Base{}}}
 	s := Status{
 		At:     2000,
-		Holds:  []daemon.Held{{Recovery: daemon.Recovery{At: 1000, Basin: "b", Stream: "s", ToBasin: "c", ToStream: "t"}}},
+		Holds:  []restore.Held{{Recovery: restore.Recovery{At: 1000, Basin: "b", Stream: "s", ToBasin: "c", ToStream: "t"}}},
 		Closed: []Closed{{"c", "t"}},
 	}
 	o.judgeRecoveries(&s)

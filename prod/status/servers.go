@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"nova/core"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/roster"
 )
 
@@ -39,7 +39,7 @@ func (o *Overview) servers(ctx context.Context) (all []Server, problems []string
 			all = append(all, Server{m.Name, m.URL, state, m.Leads, m.Forwards})
 		}
 	}
-	return all, roster.Problems(members, daemon.WallClock()), err
+	return all, roster.Problems(members, cluster.WallClock()), err
 }
 
 // auditorsDials returns the dials with the longest backup interval of the running auditors. The

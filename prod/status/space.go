@@ -7,7 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/admin"
 	"nova/prod/usage"
 )
 
@@ -135,7 +135,7 @@ func (o *Overview) suspects(ctx context.Context, s *Space) (map[entryID]*suspect
 				if err != nil || bad != nil || !ok {
 					return // nova verify reports it
 				}
-				x := &suspect{share: share, bytes: daemon.ObjectSize(m.Footer), at: due.At, sure: m.Confirmed}
+				x := &suspect{share: share, bytes: admin.ObjectSize(m.Footer), at: due.At, sure: m.Confirmed}
 				if q == keys.GC {
 					x.bytes, x.rework = m.Dead, true
 				}

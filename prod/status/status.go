@@ -16,9 +16,12 @@ import (
 	"nova/core/keys"
 	"nova/internal/human"
 	"nova/internal/remedy"
+	"nova/prod/admin"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/meta"
+	"nova/prod/restore"
 )
 
 // Verdict is what a status comes to.
@@ -32,22 +35,22 @@ const (
 
 // Status is a cluster at one moment.
 type Status struct {
-	At       core.Ms        `json:"time_ms"`
-	Verdict  Verdict        `json:"verdict"`
-	Reasons  []string       `json:"reasons"` // why it is not healthy, and what to do
-	Name     string         `json:"cluster"`
-	ID       string         `json:"cluster_id"`
-	Etcd     []meta.Member  `json:"etcd"`
-	Stores   []Store        `json:"stores"`
-	Stars    []daemon.Node  `json:"stars"`
-	Auditors []Auditor      `json:"auditors"`
-	Duties   []Duty         `json:"duties"`
-	Pauses   []daemon.Pause `json:"pauses"`
-	Space    Space          `json:"space"`
-	Usage    Usage          `json:"usage"`
-	Parked   int64          `json:"parked"`  // markers that failed for good
-	Missing  int64          `json:"missing"` // slots that every store calls absent
-	Unread   []string       `json:"unread"`  // what could not be read in time
+	At       core.Ms         `json:"time_ms"`
+	Verdict  Verdict         `json:"verdict"`
+	Reasons  []string        `json:"reasons"` // why it is not healthy, and what to do
+	Name     string          `json:"cluster"`
+	ID       string          `json:"cluster_id"`
+	Etcd     []meta.Member   `json:"etcd"`
+	Stores   []Store         `json:"stores"`
+	Stars    []admin.Node    `json:"stars"`
+	Auditors []Auditor       `json:"auditors"`
+	Duties   []Duty          `json:"duties"`
+	Pauses   []auditor.Pause `json:"pauses"`
+	Space    Space           `json:"space"`
+	Usage    Usage           `json:"usage"`
+	Parked   int64           `json:"parked"`  // markers that failed for good
+	Missing  int64           `json:"missing"` // slots that every store calls absent
+	Unread   []string        `json:"unread"`  // what could not be read in time
 
 	Metastore string `json:"metastore"` // etcd, also for Pebble, or PostgreSQL; the fields with etcd in their names describe it
 
@@ -58,11 +61,11 @@ type Status struct {
 	Damage  Damage  `json:"damage"`
 	Cuts    int64   `json:"cuts"` // chains that may have dropped slots
 
-	Holds  []daemon.Held `json:"holds,omitempty"`          // of unfinished recoveries
-	Closed []Closed      `json:"closed,omitempty"`         // their results
-	Delays []string      `json:"garbage_delays,omitempty"` // what keeps the garbage, and the remedies
+	Holds  []restore.Held `json:"holds,omitempty"`          // of unfinished recoveries
+	Closed []Closed       `json:"closed,omitempty"`         // their results
+	Delays []string       `json:"garbage_delays,omitempty"` // what keeps the garbage, and the remedies
 
-	Violations daemon.Violations `json:"violations"`
+	Violations admin.Violations `json:"violations"`
 
 	Format format.Version `json:"format"`
 
@@ -83,7 +86,7 @@ const readWithin = 15 * time.Second
 
 // NoAnswerOf is the status of a cluster whose etcd does not answer.
 func NoAnswerOf(members []meta.Member, err error) Status {
-	return Status{At: daemon.WallClock(), Verdict: NoAnswer, Reasons: []string{err.Error()}, Etcd: members}
+	return Status{At: cluster.WallClock(), Verdict: NoAnswer, Reasons: []string{err.Error()}, Etcd: members}
 }
 
 // StatusOf looks at a cluster: at its etcd first, and if that answers, at everything else.
@@ -115,7 +118,7 @@ func statusOf(ctx context.Context, c Config) Status {
 func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	ctx, cancel := context.WithTimeout(ctx, readWithin)
 	defer cancel()
-	s := Status{At: daemon.WallClock(), Name: o.Identity().Name, ID: o.Identity().ID, Etcd: members, Reasons: []string{}, Unread: []string{}, Duties: make([]Duty, keys.Queues)}
+	s := Status{At: cluster.WallClock(), Name: o.Identity().Name, ID: o.Identity().ID, Etcd: members, Reasons: []string{}, Unread: []string{}, Duties: make([]Duty, keys.Queues)}
 	s.spell = o.Spell
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -148,12 +151,12 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	var ofCopies []string
 	read("the copy", func() error { s.Copy, ofCopies = o.copyOfRecords(ctx, s.At); return nil })
 	read("damage", func() (err error) {
-		s.Damage.Records, s.Damage.Copies, err = daemon.CountDamage(ctx, o.Metadata)
+		s.Damage.Records, s.Damage.Copies, err = admin.CountDamage(ctx, o.Metadata)
 		return err
 	})
-	read("the last check of the invariants", func() (err error) { s.Violations, err = daemon.RecordedViolations(ctx, o.Metadata); return err })
-	read("the cut chains", func() (err error) { s.Cuts, err = daemon.CountCuts(ctx, o.Metadata); return err })
-	read("pauses", func() (err error) { s.Pauses, err = daemon.Pauses(ctx, o.Metadata); return err })
+	read("the last check of the invariants", func() (err error) { s.Violations, err = admin.RecordedViolations(ctx, o.Metadata); return err })
+	read("the cut chains", func() (err error) { s.Cuts, err = admin.CountCuts(ctx, o.Metadata); return err })
+	read("pauses", func() (err error) { s.Pauses, err = auditor.Pauses(ctx, o.Metadata); return err })
 	for q := range keys.Queue(keys.Queues) {
 		read("queue "+q.String(), func() (err error) { s.Duties[q], err = o.duty(ctx, q); return err })
 	}
@@ -200,8 +203,8 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 }
 
 // nodes lists the stars, and the auditors with the shards that they hold.
-func (o *Overview) nodes(ctx context.Context) (stars []daemon.Node, auditors []Auditor, err error) {
-	all, err := daemon.Nodes(ctx, o.Metadata)
+func (o *Overview) nodes(ctx context.Context) (stars []admin.Node, auditors []Auditor, err error) {
+	all, err := admin.Nodes(ctx, o.Metadata)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -246,7 +249,7 @@ func (s *Status) judge(c *Config) {
 	if s.Auditors == nil && !s.unread("stars and auditors") {
 		look("no auditor runs: nothing is rewritten, and no garbage goes. %s", c.Spell.Advice(remedy.StartAuditor, c.Setup))
 	}
-	if !slices.ContainsFunc(s.Stars, func(n daemon.Node) bool { return n.Alive }) && !s.unread("stars and auditors") {
+	if !slices.ContainsFunc(s.Stars, func(n admin.Node) bool { return n.Alive }) && !s.unread("stars and auditors") {
 		look("no star runs: nobody can append or read. %s", c.Spell.Advice(remedy.StartStar, c.Setup))
 	}
 	for i := range s.Duties {

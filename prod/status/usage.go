@@ -12,7 +12,7 @@ import (
 	"nova/internal/remedy"
 	"nova/prod/access/tenant"
 	"nova/prod/budget"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/meta"
 	"nova/prod/pressure"
 	"nova/prod/store"
@@ -113,7 +113,7 @@ func (o *Overview) usage(ctx context.Context, members []meta.Member) (Usage, err
 	u := usageOf(members, reports, o.config.EtcdQuota)
 	u.price(o.config.Prices)
 	u.unbilled = !o.config.S3.About().Networked
-	u.localDials = o.Dials.RequestLife == daemon.Local().RequestLife
+	u.localDials = o.Dials.RequestLife == cluster.Local().RequestLife
 	if err != nil {
 		return u, err
 	}

@@ -11,7 +11,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/prod/access/tenant"
-	"nova/prod/daemon"
+	"nova/prod/star"
 )
 
 func TestTheLargestStreamsAndTheBusiestTenantsAreNamed(t *testing.T) {
@@ -71,7 +71,7 @@ func TestADeletedStreamIsNotBothLiveAndGarbage(t *testing.T) {
 }
 
 func (b *bench) delete(stream uint64) {
-	session, err := daemon.NewSession(b.cluster, nil)
+	session, err := star.NewSession(b.cluster, nil)
 	b.must(err)
 	b.must(session.Delete(b.ctx, stream))
 	b.must(session.Close(b.ctx))

@@ -15,7 +15,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/human"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
 	"nova/prod/store"
 )
 
@@ -79,7 +79,7 @@ func (o *Overview) Why(ctx context.Context, what string) (Explanation, error) {
 	if err != nil || !e.Found {
 		return e, err
 	}
-	pauses, err := daemon.Pauses(ctx, o.Metadata)
+	pauses, err := auditor.Pauses(ctx, o.Metadata)
 	for _, line := range pausesOf(pauses) {
 		e.tell(0, "%s", line)
 	}

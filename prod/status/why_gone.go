@@ -13,7 +13,7 @@ import (
 	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 )
 
 // goneStream is a deleted stream. It is being taken apart, or the diaries tell of it.
@@ -132,7 +132,7 @@ func (o *Overview) tellDeadRecord(ctx context.Context, e *Explanation, id, seq, 
 				dead.writtenBy = min(dead.writtenBy, cmp.Or(newest, dead.writtenBy))
 			}
 			if first <= seq && seq < end {
-				dead.refsUntil, besideLive = daemon.WallClock()+o.Dials.TrimBucket, end > watermark
+				dead.refsUntil, besideLive = cluster.WallClock()+o.Dials.TrimBucket, end > watermark
 			}
 		}
 		for _, s := range ref.Spans {

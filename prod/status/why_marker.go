@@ -11,7 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/remedy"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 )
 
 // whyMarker explains a marker, its schedule row, or the row in which it is parked.
@@ -54,7 +54,7 @@ func (o *Overview) whyMarker(ctx context.Context, key string) (Explanation, erro
 		return e, nil
 	}
 	at, times := o.ripe(&due, row)
-	now := daemon.WallClock()
+	now := cluster.WallClock()
 	if at <= now {
 		e.is("due since %s", Span(now-at))
 	} else {

@@ -10,7 +10,8 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/remedy"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/cluster"
 )
 
 // whySlot explains a slot: four numbers of its chain say what becomes of it.
@@ -136,7 +137,7 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 	if err != nil {
 		return err
 	}
-	now, grace := daemon.WallClock(), o.Dials.ReadGrace
+	now, grace := cluster.WallClock(), o.Dials.ReadGrace
 	switch {
 	case marker == "" && slot < c.trim.Rewritten && c.trim.RewrittenAt == format.DeletionBegun:
 		e.is("garbage: it is being deleted")
@@ -251,7 +252,7 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 		return e, err
 	}
 	e.tell(0, "it belongs to %s", stream)
-	if damaged, err := o.tellDamage(ctx, &e, k.Stream, func(m *daemon.MissingRange) bool { return m.Object == e.Name }); err != nil {
+	if damaged, err := o.tellDamage(ctx, &e, k.Stream, func(m *admin.MissingRange) bool { return m.Object == e.Name }); err != nil {
 		return e, err
 	} else if damaged {
 		e.is("in use, and missing or damaged")
@@ -311,7 +312,7 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 // tellWatchers finds the markers that will bring a duty to a settled object. An intent also says
 // in which store the object is.
 func (o *Overview) tellWatchers(ctx context.Context, e *Explanation, k *keys.Settled, store *core.Store) (found bool, err error) {
-	now, shard := daemon.WallClock(), keys.ShardOfObject(k.Key(), o.Dials.Shards)
+	now, shard := cluster.WallClock(), keys.ShardOfObject(k.Key(), o.Dials.Shards)
 	for _, key := range []string{keys.DueOrphan(shard, k.Key()), keys.DueOrphan(shard, k.Derived().Key())} {
 		x, stands, err := decoded(ctx, o, key, format.DecodeIntent)
 		if err != nil {

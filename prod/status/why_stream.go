@@ -11,9 +11,9 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/remedy"
+	"nova/prod/admin"
 	"nova/prod/api/unfinished"
 	"nova/prod/client"
-	"nova/prod/daemon"
 	"nova/prod/usage"
 )
 
@@ -69,7 +69,7 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 	} else {
 		e.tell(0, "no star leads it now: the next append or read finds one")
 	}
-	if _, err := o.tellDamage(ctx, &e, id, func(*daemon.MissingRange) bool { return true }); err != nil {
+	if _, err := o.tellDamage(ctx, &e, id, func(*admin.MissingRange) bool { return true }); err != nil {
 		return e, err
 	}
 	return e, o.tellRecords(ctx, &e, id, &s)
@@ -220,7 +220,7 @@ func (o *Overview) whyRecord(ctx context.Context, what string, seq uint64) (Expl
 			return e, err
 		}
 	}
-	if damaged, err := o.tellDamage(ctx, &e, id, func(m *daemon.MissingRange) bool { return m.First <= seq && seq <= m.Last }); err != nil || damaged {
+	if damaged, err := o.tellDamage(ctx, &e, id, func(m *admin.MissingRange) bool { return m.First <= seq && seq <= m.Last }); err != nil || damaged {
 		e.is("unreadable: no store has an intact copy")
 		return e, err
 	}
@@ -281,11 +281,11 @@ func (o *Overview) tellPlace(ctx context.Context, e *Explanation, id, seq uint64
 // whyStar explains a star.
 func (o *Overview) whyStar(ctx context.Context, name string) (Explanation, error) {
 	e := Explanation{Kind: "star", Name: name}
-	nodes, err := daemon.Nodes(ctx, o.Metadata)
+	nodes, err := admin.Nodes(ctx, o.Metadata)
 	if err != nil {
 		return e, err
 	}
-	var star *daemon.Node
+	var star *admin.Node
 	for i := range nodes {
 		switch n := &nodes[i]; {
 		case n.Kind == "star" && n.Name == name:

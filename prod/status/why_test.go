@@ -12,8 +12,10 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/driver"
+	"nova/prod/star"
 	"nova/prod/store"
 )
 
@@ -37,7 +39,7 @@ func (b *bench) why(o *Overview, what, want string) Explanation {
 func (b *bench) create(store *store.Store, key string, size int) {
 	b.t.Helper()
 	body := strings.Repeat("x", size)
-	op := core.Create(core.Obj{Store: store.Name(), Key: key}, core.LiteralBody(body), daemon.WallClock()+10_000)
+	op := core.Create(core.Obj{Store: store.Name(), Key: key}, core.LiteralBody(body), cluster.WallClock()+10_000)
 	r, err := store.Do(b.ctx, op, &driver.Body{N: int64(size), Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader(body)) }})
 	if err != nil || r.Outcome != core.OK {
 		b.t.Fatalf("create %s: %s, %v", key, r.Outcome, err)
@@ -84,13 +86,13 @@ func testWhyThroughTheLifeOfARecord(t *testing.T) {
 		t.Errorf("to explain wrote something: revision %d, and %d before", now, before)
 	}
 
-	a, err := daemon.StartAuditor(b.cluster, daemon.AuditorConfig{ID: "a"})
+	a, err := auditor.Start(b.cluster, auditor.Config{ID: "a"})
 	b.must(err)
 	e = b.why(o, "b/n@1", "in object data/")
 	object := found(t, &e, "data/")
 	b.why(o, o.Identity().ID+"/"+object, "in use: b/n reads its records 0 to 1 there")
 	b.why(o, slot, "garbage: it goes")
-	s, err := daemon.NewSession(b.cluster, nil)
+	s, err := star.NewSession(b.cluster, nil)
 	b.must(err)
 	b.must(s.Delete(b.ctx, id))
 	e = b.why(o, object, "the duty reap checks")
@@ -119,7 +121,7 @@ func testWhyOfMarkers(t *testing.T) {
 	b := newBench(t)
 	o := b.open()
 	object := keys.Settled{Bucket: "b", Stream: 7, Epoch: 1, First: 3}.WithIncarnation(keys.Incarnation{Generation: 1, CreatedRev: 9}).Key()
-	shard, now := keys.ShardOfObject(object, o.Dials.Shards), daemon.WallClock()
+	shard, now := keys.ShardOfObject(object, o.Dials.Shards), cluster.WallClock()
 	gone := keys.DueReap(shard, now-5000, "data/b/x")
 	gc := keys.DueGC(shard, 1<<20, object)
 	batch := keys.DueDenorm(keys.ShardOfChain("s", 1, o.Dials.Shards), "s", 1, 4)

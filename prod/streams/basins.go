@@ -15,7 +15,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/shipped"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
 	"nova/prod/star/records"
 )
@@ -141,7 +141,7 @@ func (s *Service) edit(ctx context.Context, name string, change func(*basin) (bo
 }
 
 func (b *basin) create(c *s2.BasinConfig, request string) {
-	b.row = format.Basin{Birth: daemon.WallClock(), Request: request}
+	b.row = format.Basin{Birth: cluster.WallClock(), Request: request}
 	b.config = s2.BasinConfig{}
 	if c != nil {
 		b.config = *c
@@ -231,7 +231,7 @@ func (s *Service) DeleteBasin(ctx context.Context, name string) error {
 		tried = true
 		fresh := b.row.DeletedAt == 0
 		if fresh {
-			b.row.DeletedAt = daemon.WallClock()
+			b.row.DeletedAt = cluster.WallClock()
 		}
 		return fresh, nil
 	})

@@ -12,9 +12,11 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin"
 	"nova/prod/admin/verify"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/s2"
 )
 
@@ -25,7 +27,7 @@ func onEmpty(secs uint64) s2.StreamConfig {
 }
 
 func (f *fleet) audit() {
-	auditor, err := daemon.StartAuditor(f.cluster, daemon.AuditorConfig{ID: "a"})
+	auditor, err := auditor.Start(f.cluster, auditor.Config{ID: "a"})
 	must(f.t, err)
 	f.t.Cleanup(auditor.Kill)
 }
@@ -57,7 +59,7 @@ func TestEmptyStreamsLeaveNothing(t *testing.T) {
 	synctest.Test(t, testEmptyStreamsLeaveNothing)
 }
 func testEmptyStreamsLeaveNothing(t *testing.T) {
-	f := newFleet(t, func(d *core.Dials) { *d = daemon.Brisk() }) // Production's graces would take a day.
+	f := newFleet(t, func(d *core.Dials) { *d = cluster.Brisk() }) // Production's graces would take a day.
 	living, _ := f.service("living")
 	dying, star := f.service("dying")
 	config := onEmpty(1)
@@ -81,7 +83,7 @@ func testEmptyStreamsLeaveNothing(t *testing.T) {
 	f.awaitNoRows("stream/", "due/retention/", "due/denorm/", "due/gc/", "due/orphan/", "due/reap/", "due/trimcheck/", "due/teardown/",
 		"name/", "writer/", "trim/", "ref/", "empty/", "sched/", "park/")
 	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(time.Second) { // The dead star's fences go last.
-		v, err := daemon.Verify(t.Context(), f.cluster, verify.Options{})
+		v, err := admin.Verify(t.Context(), f.cluster, verify.Options{})
 		if err == nil && v.OK && v.Standing.Objects+v.Standing.Uploads == 0 {
 			break
 		}

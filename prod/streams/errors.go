@@ -9,8 +9,8 @@ import (
 	"nova/core/serve"
 	"nova/prod/api"
 	"nova/prod/budget"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -69,7 +69,7 @@ func tell(err error, purpose api.Purpose, doing string, args ...any) error {
 		}
 	}
 	message := fmt.Sprintf("%s: %v", fmt.Sprintf(doing, args...), err)
-	if records, ok := errors.AsType[*daemon.RecordsError](err); ok && code == s2.CodeLost {
+	if records, ok := errors.AsType[*star.RecordsError](err); ok && code == s2.CodeLost {
 		return &s2.Error{Status: http.StatusGone, Code: code, Message: message, Lost: &s2.LostRange{First: records.First, Last: records.Last}}
 	}
 	return s2.Errorf(code, "%s", message)

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"nova/prod/api/resolve"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star"
 )
 
 // leavesIdle reports whether a request has s2.LeaveIdleHeader, and can do without a leader: only that wakes a follower.
@@ -30,7 +30,7 @@ func (s *Service) readIdle(ctx context.Context, q *resolve.Request, k *known) *s
 }
 
 // mayBeLedElsewhere reports whether a stream is on the open chain of another star, which may have it in memory.
-func (s *Service) mayBeLedElsewhere(ctx context.Context, k *known, own *daemon.Star) bool {
+func (s *Service) mayBeLedElsewhere(ctx context.Context, k *known, own *star.Star) bool {
 	stars, err := s.stars(ctx)
 	if err != nil {
 		return true

@@ -11,7 +11,7 @@ import (
 	"nova/core/serve"
 	"nova/internal/retry"
 	"nova/prod/api/resolve"
-	"nova/prod/daemon"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -24,7 +24,7 @@ const (
 )
 
 // lead has a star of this process lead a stream. If another one does, the error says where it is.
-func (s *Service) lead(ctx context.Context, k *known, try resolve.Try) (*daemon.Star, error) {
+func (s *Service) lead(ctx context.Context, k *known, try resolve.Try) (*star.Star, error) {
 	own := s.Star(k.stream.Class)
 	if own != nil && own.Leads(k.id) {
 		return own, nil
@@ -77,7 +77,7 @@ func (k *known) awaitTurn(ctx context.Context, own *chan struct{}, pause time.Du
 	_ = retry.Sleep(ctx, pause) // The caller checks ctx.
 }
 
-func (s *Service) openOn(ctx context.Context, star *daemon.Star, id, takeOver uint64) error {
+func (s *Service) openOn(ctx context.Context, star *star.Star, id, takeOver uint64) error {
 	if star.Leads(id) {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (s *Service) openOn(ctx context.Context, star *daemon.Star, id, takeOver ui
 // route chooses the star of this process that opens a stream, and an epoch that it takes over. Or it
 // returns an elsewhere. A stream stays with its leader. One that has none goes where place
 // says, or to a star of its class, and from format 2 on to any star if there is none.
-func (s *Service) route(ctx context.Context, k *known, try resolve.Try, held bool) (star *daemon.Star, takeOver uint64, err error) {
+func (s *Service) route(ctx context.Context, k *known, try resolve.Try, held bool) (star *star.Star, takeOver uint64, err error) {
 	own := s.Star(k.stream.Class)
 	if own != nil && !held && k.leader.Load() == nil && !s.places(ctx, try) {
 		return own, 0, nil
@@ -142,7 +142,7 @@ func (s *Service) route(ctx context.Context, k *known, try resolve.Try, held boo
 
 // handsOver has a star that leads streams of another class roll, so that these can leave its chain.
 // It reports whether the epoch is ending.
-func (s *Service) handsOver(star *daemon.Star, epoch uint64) bool {
+func (s *Service) handsOver(star *star.Star, epoch uint64) bool {
 	if epoch != 0 && s.peers.end(star.Process()) {
 		star.Roll()
 	}

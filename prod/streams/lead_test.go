@@ -13,8 +13,8 @@ import (
 
 	"nova/core"
 	"nova/prod/api"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star"
 )
 
 // serveHTTP gives a request to the front of a service.
@@ -26,15 +26,15 @@ func (f *fleet) serveHTTP(s *Service, method, path, body string) *httptest.Respo
 }
 
 // starAt starts another star, and a service that has only this one.
-func (f *fleet) starAt(session *daemon.Session, c daemon.StarConfig) (*Service, *daemon.Star) {
-	star, err := daemon.StartStar(f.cluster, c)
+func (f *fleet) starAt(session *star.Session, c star.Config) (*Service, *star.Star) {
+	s, err := star.Start(f.cluster, c)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.t.Cleanup(star.Kill)
-	return New(session, func(class core.Class) *daemon.Star {
-		return map[core.Class]*daemon.Star{c.Class: star}[class]
-	}), star
+	f.t.Cleanup(s.Kill)
+	return New(session, func(class core.Class) *star.Star {
+		return map[core.Class]*star.Star{c.Class: s}[class]
+	}), s
 }
 
 // The leader stays alive and registered, so only its refusing port can explain the takeover.
@@ -46,7 +46,7 @@ func testAStarThatRefusesConnectionsIsTakenOver(t *testing.T) {
 	f := newFleet(t)
 	b, _ := f.service("b")
 	url, stop := f.stores.Serve(http.NotFoundHandler())
-	a, _ := f.starAt(b.Session, daemon.StarConfig{ID: "a", URL: url})
+	a, _ := f.starAt(b.Session, star.Config{ID: "a", URL: url})
 	f.create(a, "x", s2.StreamConfig{})
 	f.mustAppend(f.open(a, "x", api.ToAppend), text("one"))
 	stop()
@@ -62,15 +62,15 @@ func TestAForwardedRequestEndsWithItsStar(t *testing.T) {
 func testAForwardedRequestEndsWithItsStar(t *testing.T) {
 	f := newFleet(t)
 	b, _ := f.service("b")
-	var star *daemon.Star
+	var s *star.Star
 	started := make(chan struct{})
 	url, stop := f.stores.Serve(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		<-started
-		star.Kill()
+		s.Kill()
 		<-r.Context().Done()
 	}))
 	defer stop()
-	a, star := f.starAt(b.Session, daemon.StarConfig{ID: "a", URL: url})
+	a, s := f.starAt(b.Session, star.Config{ID: "a", URL: url})
 	close(started)
 	f.create(a, "x", s2.StreamConfig{})
 	f.mustAppend(f.open(a, "x", api.ToAppend), text("one"))
@@ -117,7 +117,7 @@ func testAStreamMovesToAStarOfItsClass(t *testing.T) {
 	f.eventually("notices exist", func() bool { return a.recentNotices(t.Context()).Rev != 0 })
 	f.create(a, "x", s2.StreamConfig{StorageClass: new(s2.Express)})
 	f.mustAppend(f.open(a, "x", api.ToAppend), text("one"))
-	b, _ := f.starAt(a.Session, daemon.StarConfig{ID: "b", Class: core.Express, URL: "http://b"})
+	b, _ := f.starAt(a.Session, star.Config{ID: "b", Class: core.Express, URL: "http://b"})
 	f.eventually("the standard star sends clients on", func() bool {
 		_, err := a.Open(t.Context(), api.Address{Basin: basinName, Stream: "x"}, api.ToAppend)
 		var other elsewhere

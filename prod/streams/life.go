@@ -12,8 +12,8 @@ import (
 	"nova/core/serve"
 	"nova/prod/api"
 	"nova/prod/api/unfinished"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -65,7 +65,7 @@ func (s *Service) EnsureStream(ctx context.Context, at api.Address, c s2.StreamC
 			made, err = s.configure(ctx, at, id, "", func(s2.StreamConfig) (s2.StreamConfig, error) { return b.complete(c), nil })
 		}
 		if err == nil {
-			var in daemon.Info
+			var in star.Info
 			in, err = s.Session.Info(ctx, id)
 			info = infoOf(&in.Stream)
 		}

@@ -22,7 +22,7 @@ import (
 	"nova/internal/model"
 	"nova/internal/testkit/tier"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
 	"nova/prod/s2"
 )
 
@@ -47,7 +47,7 @@ func testHTTPAgainstTheModel(t *testing.T) {
 	f := newFleet(t, func(d *core.Dials) { d.AbsorbEvery, d.Linger[0], d.AgeCap[0] = 10, 20, 20 })
 	f.cluster.Memory.Recent = 1 << 10
 	service, _ := f.service("one")
-	auditor, err := daemon.StartAuditor(f.cluster, daemon.AuditorConfig{ID: "a"})
+	auditor, err := auditor.Start(f.cluster, auditor.Config{ID: "a"})
 	must(t, err)
 	defer auditor.Kill()
 	url, _ := f.stores.Serve(api.New(api.Config{Service: service}))

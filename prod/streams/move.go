@@ -14,9 +14,9 @@ import (
 	"nova/internal/inuse"
 	"nova/prod/api"
 	"nova/prod/api/resolve"
-	"nova/prod/daemon"
 	"nova/prod/roster"
 	"nova/prod/s2"
+	"nova/prod/star"
 )
 
 const (
@@ -91,7 +91,7 @@ func (s *stream) checkLeader(ctx context.Context, k *known, try resolve.Try) err
 // HandOver gives all streams to other servers. After withdraw, Star must return nil. end then ends
 // the stars, while requests wait. It must not be called while Balance runs.
 func (s *Service) HandOver(withdraw, end func()) {
-	stars := []*daemon.Star{s.Star(core.Standard), s.Star(core.Express)}
+	stars := []*star.Star{s.Star(core.Standard), s.Star(core.Express)}
 	defer s.moves.begin(withdraw)()
 	for began := time.Now(); len(s.moves.pinned.Sorted()) > 0 && time.Since(began) < pinnedFor; {
 		time.Sleep(movePoll)
@@ -141,7 +141,7 @@ func (s *Service) Balance(ctx context.Context, log *slog.Logger) {
 }
 
 // misplaced returns the streams that a star should give away.
-func (s *Service) misplaced(ctx context.Context, view *roster.View, star *daemon.Star) (streams []uint64) {
+func (s *Service) misplaced(ctx context.Context, view *roster.View, star *star.Star) (streams []uint64) {
 	ctx, cancel := context.WithTimeout(ctx, knownFor)
 	defer cancel()
 	stars, _ := s.stars(ctx) // Without them there is no candidate.
@@ -180,7 +180,7 @@ func isUneven(among []candidate, own int) bool {
 
 // release ends a star's chain, which is the only way for streams to leave it. The star claims the
 // others again at their next requests.
-func (s *Service) release(ctx context.Context, star *daemon.Star, streams []uint64) {
+func (s *Service) release(ctx context.Context, star *star.Star, streams []uint64) {
 	ctx, cancel := context.WithTimeout(ctx, s.openTimeout())
 	defer cancel()
 	defer s.moves.begin(func() {

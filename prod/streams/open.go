@@ -10,7 +10,7 @@ import (
 	"nova/core/serve"
 	"nova/prod/api"
 	"nova/prod/api/resolve"
-	"nova/prod/daemon"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -124,7 +124,7 @@ func (s *Service) openKnownToAppend(ctx context.Context, q *resolve.Request, k *
 // knowsTrims reports whether a read may take the records that a star keeps, without reading the stream's
 // rows. If the star has acknowledged the last record, it has seen every trim command that concerns
 // them. Any other trim, and a new policy, put a notice. Older records get a plan, which has the watermark.
-func knowsTrims(star *daemon.Star, k *known) bool {
+func knowsTrims(star *star.Star, k *known) bool {
 	return star != nil && star.Unchanged(k.id, k.version) && star.Leads(k.id) &&
 		star.Acknowledged(k.id).Next > 0 && !star.MayHaveExpired(k.id, k.stream.MaxAge)
 }

@@ -32,7 +32,7 @@ func (s *Service) refusesAtOnce(q *resolve.Request, k *known) bool {
 }
 
 // lookups is the appends that wait for the notices, or for the rows of their streams. With a slow metastore, or
-// more active streams than a process knows, appends queue here, where daemon.Star.Overloaded does not see them.
+// more active streams than a process knows, appends queue here, where star.Star.Overloaded does not see them.
 type lookups struct {
 	mu      sync.Mutex
 	waiting tenant.Shares

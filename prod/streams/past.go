@@ -8,15 +8,16 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
 // OfPast returns the service that reads a cluster's past. Its streams show no retention and no
 // delete-on-empty, so that a copy of them stays.
-func OfPast(p *daemon.Past) api.Service {
-	s := New(p.Session, func(core.Class) *daemon.Star { return nil })
+func OfPast(p *restore.Past) api.Service {
+	s := New(p.Session, func(core.Class) *star.Star { return nil })
 	return pastService{Basins: s, Streams: s, rows: s, past: p}
 }
 
@@ -26,7 +27,7 @@ type pastService struct {
 	api.Streams
 	api.Standalone
 	rows *Service
-	past *daemon.Past
+	past *restore.Past
 }
 
 func (p pastService) ForRecovery(string) api.Service { return p }
@@ -57,7 +58,7 @@ func (p pastService) Resolve(ctx context.Context, q api.Request) (api.Stream, *a
 type pastStream struct {
 	open *stream
 	end  format.Writer
-	past *daemon.Past
+	past *restore.Past
 }
 
 func (s *pastStream) ID() string                            { return s.open.ID() }
@@ -97,7 +98,7 @@ func (s *pastStream) Read(ctx context.Context, next uint64, take func(s2.RawReco
 			}
 			return nil
 		})
-		switch trimmed, isTrimmed := errors.AsType[*daemon.Trimmed](err); {
+		switch trimmed, isTrimmed := errors.AsType[*star.Trimmed](err); {
 		case errors.Is(err, errEnough):
 			return next, nil, nil
 		case isTrimmed:

@@ -6,9 +6,9 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
-	"nova/prod/daemon"
 	"nova/prod/pressure"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/ingest"
 	"nova/prod/star/records"
 )
@@ -79,6 +79,6 @@ var errDeletedWhileFull = s2.Errorf(s2.CodeOther, "the stream was deleted while 
 
 // readUnabsorbed reads the records that the refs may not have yet.
 func (s *stream) readUnabsorbed(ctx context.Context, from, end uint64, give func(*records.Record) error) (uint64, error) {
-	where := daemon.Unabsorbed{Star: s.star, Stream: s.known.id, MaxAge: s.known.stream.MaxAge, Extents: s.tail.unabsorbed, Page: s.page}
+	where := star.Unabsorbed{Star: s.star, Stream: s.known.id, MaxAge: s.known.stream.MaxAge, Extents: s.tail.unabsorbed, Page: s.page}
 	return s.service.Session.ReadUnabsorbed(ctx, where, from, end, give)
 }

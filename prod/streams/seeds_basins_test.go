@@ -16,8 +16,9 @@ import (
 	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/store"
 )
 
@@ -82,19 +83,19 @@ func newBasinSeed(c *steptest.Case) *basinSeed {
 	s, dials := &basinSeed{Case: c, key: keys.Basin(basinName)}, shipped.Dials()
 	dials.Shards = 1
 	s.meta = memstores.NewTable(&dials, s.call)
-	config := daemon.Config{
+	config := cluster.Config{
 		Meta: s.meta, Dials: dials, Log: c.Logger(), Unprobed: true, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 		S3: store.Config{Backend: &memstores.Directory{Name: "std", Call: steptest.Caller[core.Reply](c), Objects: map[string]string{}}},
 	}
-	_, err := daemon.Init(c.Context(), config, daemon.InitOptions{Name: "test"})
+	_, err := cluster.Init(c.Context(), config, cluster.InitOptions{Name: "test"})
 	must(c, err)
-	cluster, err := daemon.Open(c.Context(), config)
+	cluster, err := cluster.Open(c.Context(), config)
 	must(c, err)
 	c.Cleanup(cluster.Close)
-	session, err := daemon.NewSession(cluster, nil)
+	session, err := star.NewSession(cluster, nil)
 	must(c, err)
 	c.Cleanup(func() { _ = session.Close(context.Background()) }) // It holds no lease.
-	s.service = New(session, func(core.Class) *daemon.Star { return nil })
+	s.service = New(session, func(core.Class) *star.Star { return nil })
 	c.Locked(s.advance)
 	return s
 }
@@ -146,7 +147,7 @@ func (s *basinSeed) noteChange(ownUntil time.Time) {
 
 // advance creates the basin, deletes it, or removes its row and perhaps creates it again.
 func (s *basinSeed) advance() {
-	row := format.Basin{Birth: daemon.WallClock(), Config: "{}"}
+	row := format.Basin{Birth: cluster.WallClock(), Config: "{}"}
 	if !s.isDeleted() && s.meta.Apply(core.Get(s.key)).Rev != 0 {
 		row.DeletedAt = row.Birth
 	}

@@ -22,9 +22,10 @@ import (
 	"nova/internal/testkit/steptest"
 	"nova/internal/testkit/tier"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/meta"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/store"
 )
 
@@ -132,21 +133,21 @@ func (t countingTable) Get(ctx context.Context, keys []string) ([]core.Reply, er
 
 func newSlowServer(t rapid.TB) (_ *slowServer, stop func()) {
 	s, dials, ctx := &slowServer{}, shipped.Dials(), context.Background()
-	config := daemon.Config{
+	config := cluster.Config{
 		Meta: countingTable{memstores.NewTable(&dials, s.call), &s.streamReads}, Dials: dials,
 		Log: slog.New(slog.DiscardHandler), Unprobed: true, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 		S3: store.Config{Backend: &memstores.Directory{Name: "std", Call: s.call, Objects: map[string]string{}}},
 	}
-	_, err := daemon.Init(ctx, config, daemon.InitOptions{Name: "test"})
+	_, err := cluster.Init(ctx, config, cluster.InitOptions{Name: "test"})
 	must(t, err)
-	cluster, err := daemon.Open(ctx, config)
+	cluster, err := cluster.Open(ctx, config)
 	must(t, err)
-	session, err := daemon.NewSession(cluster, nil)
+	session, err := star.NewSession(cluster, nil)
 	must(t, err)
-	star, err := daemon.StartStar(cluster, daemon.StarConfig{ID: "a", URL: "http://a"})
+	leader, err := star.Start(cluster, star.Config{ID: "a", URL: "http://a"})
 	must(t, err)
 	time.Sleep(time.Second) // The star enables the notices.
-	s.Service = New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
+	s.Service = New(session, func(c core.Class) *star.Star { return [core.Classes]*star.Star{core.Standard: leader}[c] })
 	s.handler = api.New(api.Config{Service: s.Service, Log: config.Log})
 	for _, basin := range []string{basinName, quietBasin} {
 		_, _, err := s.EnsureBasin(ctx, basin, s2.EnsureBasin{Config: &s2.BasinConfig{CreateStreamOnAppend: true}})
@@ -160,7 +161,7 @@ func newSlowServer(t rapid.TB) (_ *slowServer, stop func()) {
 	time.Sleep(10 * time.Second)
 	s.streamReads.Store(0)
 	return s, func() {
-		star.Kill()
+		leader.Kill()
 		must(t, session.Close(ctx))
 		cluster.Close()
 	}

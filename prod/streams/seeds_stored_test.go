@@ -25,8 +25,10 @@ import (
 	"nova/prod/access"
 	"nova/prod/access/tenant"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/store"
 	"nova/prod/usage"
 )
@@ -82,7 +84,7 @@ type storingSeed struct {
 	limit   int64
 	streams map[string]storedSize
 
-	cluster *daemon.Cluster
+	cluster *cluster.Cluster
 	handler http.Handler
 	token   string
 }
@@ -93,22 +95,22 @@ func (s *storingSeed) start() (stop func()) {
 	dials, call := shipped.Dials(), steptest.Caller[core.Reply](s.Case)
 	dials.Shards, dials.AbsorbEvery, dials.TrimBucket = 1, 500, 5000
 	dials.Linger[core.Standard], dials.AgeCap[core.Standard] = 5000, 5000
-	config := daemon.Config{
+	config := cluster.Config{
 		Meta: memstores.NewTable(&dials, call), Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
 		Buckets: [core.Classes][]string{{"std"}, {"std"}},
 		S3:      store.Config{Backend: &memstores.Directory{Name: "std", Call: call, Objects: map[string]string{}}},
 	}
-	_, err := daemon.Init(s.Context(), config, daemon.InitOptions{Name: "test"})
+	_, err := cluster.Init(s.Context(), config, cluster.InitOptions{Name: "test"})
 	s.must(err)
-	s.cluster, err = daemon.Open(s.Context(), config)
+	s.cluster, err = cluster.Open(s.Context(), config)
 	s.must(err)
-	session, err := daemon.NewSession(s.cluster, nil)
+	session, err := star.NewSession(s.cluster, nil)
 	s.must(err)
-	star, err := daemon.StartStar(s.cluster, daemon.StarConfig{ID: "star", URL: "http://star"})
+	leader, err := star.Start(s.cluster, star.Config{ID: "star", URL: "http://star"})
 	s.must(err)
-	auditor, err := daemon.StartAuditor(s.cluster, daemon.AuditorConfig{ID: "auditor"})
+	auditor, err := auditor.Start(s.cluster, auditor.Config{ID: "auditor"})
 	s.must(err)
-	service := New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
+	service := New(session, func(c core.Class) *star.Star { return [core.Classes]*star.Star{core.Standard: leader}[c] })
 	_, _, err = service.EnsureBasin(s.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{CreateStreamOnAppend: true}})
 	s.must(err)
 	s.token, err = service.IssueToken(s.Context(), s2.TokenInfo{ID: "acme", Scope: access.FileScope(basinName, acme.Stream, []string{"read", "append", "manage"})}, nil)
@@ -118,7 +120,7 @@ func (s *storingSeed) start() (stop func()) {
 	tenants.Limit(s.Context(), api.TenantLimits{StoredBytes: s.limit}, measure, nil)
 	s.handler = api.New(api.Config{Service: service, Tenants: tenants, Log: config.Log})
 	return func() {
-		star.Kill()
+		leader.Kill()
 		auditor.Kill()
 		s.must(session.Close(s.Context()))
 		s.cluster.Close()

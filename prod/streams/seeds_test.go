@@ -22,8 +22,9 @@ import (
 	"nova/internal/testkit/steptest"
 	"nova/prod/access"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/ingest"
 	"nova/prod/star/records"
 	"nova/prod/store"
@@ -102,11 +103,11 @@ type seed struct {
 	longestTry time.Duration // of any request
 
 	meta     *memstores.Table
-	cluster  *daemon.Cluster
+	cluster  *cluster.Cluster
 	tenants  [2]access.Tenants
 	services [2]*Service
 	handlers [2]http.Handler
-	session  *daemon.Session // of the judge
+	session  *star.Session // of the judge
 	fault    atomic.Pointer[fault]
 	failed   time.Time // when a fault last hit
 
@@ -136,24 +137,24 @@ func (s *seed) start() (stop func()) {
 	dials := shipped.Dials()
 	dials.Shards, dials.AbsorbEvery = 1, 500
 	s.meta = memstores.NewTable(&dials, s.call)
-	config := daemon.Config{
+	config := cluster.Config{
 		Meta: s.meta, Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 		S3: store.Config{Backend: &memstores.Directory{Name: "std", Call: s.call, Objects: map[string]string{}}},
 	}
-	_, err := daemon.Init(s.Context(), config, daemon.InitOptions{Name: "test"})
+	_, err := cluster.Init(s.Context(), config, cluster.InitOptions{Name: "test"})
 	must(s, err)
-	cluster, err := daemon.Open(s.Context(), config)
+	cluster, err := cluster.Open(s.Context(), config)
 	must(s, err)
 	s.cluster = cluster
 	limits := ingest.BatchLimits{Overload: steptest.Pick(s.Case, "overload", 0, 4)}
-	s.session, err = daemon.NewSession(cluster, nil)
+	s.session, err = star.NewSession(cluster, nil)
 	must(s, err)
 	for i, name := range serverNames {
-		session, err := daemon.NewSession(cluster, nil)
+		session, err := star.NewSession(cluster, nil)
 		must(s, err)
-		star, err := daemon.StartStar(cluster, daemon.StarConfig{ID: name, URL: "http://" + name, Batch: limits})
+		leader, err := star.Start(cluster, star.Config{ID: name, URL: "http://" + name, Batch: limits})
 		must(s, err)
-		s.services[i] = New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
+		s.services[i] = New(session, func(c core.Class) *star.Star { return [core.Classes]*star.Star{core.Standard: leader}[c] })
 		s.services[i].Limits = limits
 		c := api.Config{Service: s.services[i], Stars: s, Headers: s, Tenants: &s.tenants[i], Log: slog.New(slog.NewTextHandler(auditLog{s}, nil))}
 		if s.rarely("another program embeds the service") {
@@ -238,12 +239,12 @@ func (s *seed) isShaken() bool {
 }
 
 // stored returns the rows of the current stream, past the servers' caches.
-func (s *seed) stored() (_ daemon.Info, exists bool) { return s.storedAs(s.at.Stream) }
+func (s *seed) stored() (_ star.Info, exists bool) { return s.storedAs(s.at.Stream) }
 
-func (s *seed) storedAs(name string) (_ daemon.Info, exists bool) {
+func (s *seed) storedAs(name string) (_ star.Info, exists bool) {
 	id, err := s.session.Lookup(s.Context(), s.at.Basin, name)
 	if records.Reason(err) == serve.NoStream {
-		return daemon.Info{}, false
+		return star.Info{}, false
 	}
 	info, unread := s.session.Info(s.Context(), id)
 	must(s, errors.Join(err, unread))

@@ -29,17 +29,17 @@ import (
 	"nova/core/serve"
 	"nova/prod/access"
 	"nova/prod/api"
-	"nova/prod/daemon"
 	"nova/prod/roster"
+	"nova/prod/star"
 	"nova/prod/star/ingest"
 	"nova/prod/star/records"
 )
 
 // Service serves the streams of a cluster.
 type Service struct {
-	Session *daemon.Session
+	Session *star.Session
 	// Star is the star of a class in this process, or nil if there is none. It may change.
-	Star func(core.Class) *daemon.Star
+	Star func(core.Class) *star.Star
 	// Limits says when appends that wait for the rows of their streams are an overload.
 	Limits ingest.BatchLimits
 
@@ -71,7 +71,7 @@ type Service struct {
 var _ api.Service = (*Service)(nil)
 
 // New makes a service.
-func New(session *daemon.Session, star func(core.Class) *daemon.Star) *Service {
+func New(session *star.Session, star func(core.Class) *star.Star) *Service {
 	s := &Service{Session: session, Star: star, Roster: roster.Solitary(), known: map[api.Address]*known{}, marked: make(chan struct{}, 1)}
 	s.tokens = access.NewCache(tokenSource{s})
 	s.peers = peers{reading: make(chan struct{}, 1), open: map[chain]bool{}, ended: map[string]ending{}, left: map[string]time.Time{}}

@@ -14,8 +14,9 @@ import (
 	"nova/prod/api/encrypt"
 	"nova/prod/api/resolve"
 	"nova/prod/budget"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/ingest"
 	"nova/prod/star/records"
 )
@@ -23,12 +24,12 @@ import (
 // stream is an open stream, for one request.
 type stream struct {
 	service *Service
-	star    *daemon.Star
+	star    *star.Star
 	at      api.Address
 	known   *known
 	purpose api.Purpose
 	tail    requestTail
-	page    daemon.Page // what the next Read is expected to take
+	page    star.Page // what the next Read is expected to take
 	// added is the last batch of the request's appender. Only the goroutine that calls Add uses it.
 	added *ingest.Pending
 	// release undoes Keep.
@@ -90,7 +91,7 @@ var errEnough = errors.New("the reader wants no more")
 const readWithin = 5 * time.Second
 
 // Expect notes how far the next Read will go; see api.Stream.
-func (s *stream) Expect(records, bytes uint64) { s.page = daemon.Page{Records: records, Bytes: bytes} }
+func (s *stream) Expect(records, bytes uint64) { s.page = star.Page{Records: records, Bytes: bytes} }
 
 // Read reads from the star's memory what it has, and the rest by the refs.
 func (s *stream) Read(ctx context.Context, from uint64, take func(s2.RawRecord) bool) (uint64, *s2.Position, error) {
@@ -118,7 +119,7 @@ func (s *stream) Read(ctx context.Context, from uint64, take func(s2.RawRecord) 
 			}
 			next, err = session.ReadPage(ctx, s.known.id, next, end-next, s.page, give)
 		}
-		var trimmed *daemon.Trimmed
+		var trimmed *star.Trimmed
 		switch {
 		case errors.Is(err, errEnough):
 			return next, nil, nil
@@ -158,8 +159,8 @@ func (s *stream) Seek(ctx context.Context, timestamp uint64) (uint64, error) {
 		return 0, s.tell(err, api.ToRead, "seek in")
 	}
 	from = max(from, s.star.Seek(s.known.id, timestamp))
-	found := *s                          // The request itself has not read anything yet.
-	found.page = daemon.Page{Records: 1} // which fetches one chunk
+	found := *s                        // The request itself has not read anything yet.
+	found.page = star.Page{Records: 1} // which fetches one chunk
 	next, tail, err := found.Read(ctx, from, func(r s2.RawRecord) bool { return r.Timestamp < timestamp })
 	if err == nil && tail != nil {
 		next = tail.SeqNum
@@ -320,7 +321,7 @@ func (a *appender) batch(in *s2.AppendInput) (ingest.Batch, error) {
 	if in.FencingToken != nil {
 		b.Condition.HasToken, b.Condition.Token = true, *in.FencingToken
 	}
-	arrival, last, of := uint64(daemon.WallClock()), uint64(0), a.config.stream.Timestamps
+	arrival, last, of := uint64(cluster.WallClock()), uint64(0), a.config.stream.Timestamps
 	for i := range in.Records {
 		r, timestamp := &in.Records[i], arrival
 		switch {

@@ -19,8 +19,10 @@ import (
 	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/s2"
+	"nova/prod/star"
 )
 
 const basinName = "test-basin"
@@ -28,23 +30,23 @@ const basinName = "test-basin"
 // fleet is a cluster on stores in memory, with services that each have a star of their own.
 type fleet struct {
 	t         *testing.T
-	cluster   *daemon.Cluster
+	cluster   *cluster.Cluster
 	stores    *memstores.Stores
 	transport *http.Transport // reaches what stores.Serve serves
 }
 
 func newFleet(t *testing.T, changes ...func(*core.Dials)) *fleet {
 	t.Helper()
-	config := daemon.Config{Dials: shipped.Dials(), Log: slog.New(slog.DiscardHandler), Unprobed: true}
+	config := cluster.Config{Dials: shipped.Dials(), Log: slog.New(slog.DiscardHandler), Unprobed: true}
 	for _, change := range changes {
 		change(&config.Dials)
 	}
 	stores := memstores.Start(t, config.Dials)
 	config.Meta, config.S3, config.Buckets = stores.Meta, stores.S3, stores.Buckets
-	if _, err := daemon.Init(t.Context(), config, daemon.InitOptions{Name: "test"}); err != nil {
+	if _, err := cluster.Init(t.Context(), config, cluster.InitOptions{Name: "test"}); err != nil {
 		t.Fatal(err)
 	}
-	c, err := daemon.Open(t.Context(), config)
+	c, err := cluster.Open(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,27 +55,27 @@ func newFleet(t *testing.T, changes ...func(*core.Dials)) *fleet {
 }
 
 // service starts a star of class standard, and what serves its clients.
-func (f *fleet) service(name string) (*Service, *daemon.Star) {
+func (f *fleet) service(name string) (*Service, *star.Star) {
 	f.t.Helper()
-	session, err := daemon.NewSession(f.cluster, nil)
+	session, err := star.NewSession(f.cluster, nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	star, err := daemon.StartStar(f.cluster, daemon.StarConfig{ID: name, URL: "http://" + name})
+	leader, err := star.Start(f.cluster, star.Config{ID: name, URL: "http://" + name})
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.t.Cleanup(func() { star.Kill(); _ = session.Close(context.Background()) })
-	s := New(session, func(c core.Class) *daemon.Star {
+	f.t.Cleanup(func() { leader.Kill(); _ = session.Close(context.Background()) })
+	s := New(session, func(c core.Class) *star.Star {
 		if c == core.Standard {
-			return star
+			return leader
 		}
 		return nil
 	})
 	if _, _, err := s.EnsureBasin(f.t.Context(), basinName, s2.EnsureBasin{}); err != nil {
 		f.t.Fatal(err)
 	}
-	return s, star
+	return s, leader
 }
 
 func (f *fleet) open(s *Service, name string, purpose api.Purpose) api.Stream {
@@ -198,7 +200,7 @@ func testAnyStarKnowsWhoServes(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	f.create(two, "fast", s2.StreamConfig{StorageClass: new(s2.Express)})
-	starless := New(two.Session, func(core.Class) *daemon.Star { return nil })
+	starless := New(two.Session, func(core.Class) *star.Star { return nil })
 	_, err = starless.Open(t.Context(), api.Address{Basin: basinName, Stream: "fast"}, api.ToAppend)
 	if said(err) != s2.CodeHotServer || !strings.Contains(err.Error(), "start one") {
 		t.Errorf("no star of its class: %v", err)
@@ -217,13 +219,13 @@ func testRecordsOf1970Stand(t *testing.T) {
 		t.Errorf("%+v", ack)
 	}
 	f.mustAppend(w, dated("c", 3), dated("d", 900))
-	auditor, err := daemon.StartAuditor(f.cluster, daemon.AuditorConfig{ID: "a"})
+	auditor, err := auditor.Start(f.cluster, auditor.Config{ID: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer auditor.Kill()
 	id := w.(*stream).known.id
-	due := keys.DueRetention(keys.ShardOfStream(id, f.cluster.Dials.Shards), daemon.WallClock(), id)
+	due := keys.DueRetention(keys.ShardOfStream(id, f.cluster.Dials.Shards), cluster.WallClock(), id)
 	if _, err := s.Session.Commit(t.Context(), core.Put(due, format.RetentionMarker{}.Encode())); err != nil {
 		t.Fatal(err)
 	}

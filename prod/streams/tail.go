@@ -9,8 +9,8 @@ import (
 	"nova/core/serve"
 	"nova/prod/api"
 	"nova/prod/api/resolve"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -44,7 +44,7 @@ func (s *stream) Tail(ctx context.Context) (s2.Position, error) {
 func (s *stream) tailToRead(ctx context.Context) (s2.Position, error) {
 	confirmed := s.tail.confirmed
 	s.tail.confirmed = nil
-	if confirmed != nil && s.page != (daemon.Page{}) {
+	if confirmed != nil && s.page != (star.Page{}) {
 		return *confirmed, nil
 	}
 	return s.askTail(ctx)
@@ -117,7 +117,7 @@ func (s *stream) askLeader(ctx context.Context) (serve.Tail, error) {
 	}
 	if records.Reason(err) == serve.NotOpen { // It may have lost its session, and can lead the stream again.
 		s.star.Leave(s.known.id)
-		var star *daemon.Star
+		var star *star.Star
 		if star, err = s.service.lead(ctx, s.known, fresh); err == nil {
 			s.star = star
 			tail, err = star.Tail(ctx, s.known.id)

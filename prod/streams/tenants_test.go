@@ -18,7 +18,7 @@ import (
 	"nova/prod/access"
 	"nova/prod/access/tenant"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
 	"nova/prod/s2"
 	"nova/prod/usage"
 )
@@ -108,7 +108,7 @@ func TestARewriteLeavesATenantsStoredBytesAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSecured(t, func(d *core.Dials) { d.Linger[core.Standard], d.AgeCap[core.Standard] = 40_000, 40_000 })
 		s.restartFront(api.TenantLimits{StoredBytes: 10 << 10})
-		auditor, err := daemon.StartAuditor(s.cluster, daemon.AuditorConfig{ID: "auditor"})
+		auditor, err := auditor.Start(s.cluster, auditor.Config{ID: "auditor"})
 		if err != nil {
 			t.Fatal(err)
 		}

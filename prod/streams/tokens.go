@@ -17,7 +17,7 @@ import (
 	"nova/prod/access"
 	"nova/prod/access/tenant"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
 )
 
@@ -101,7 +101,7 @@ func (s *Service) planIssue(ctx context.Context, id string, token format.Token, 
 	switch {
 	case old == token: // An earlier attempt was applied.
 		return nil, nil
-	case rows[0].Rev != 0 && !old.Expired(daemon.WallClock()):
+	case rows[0].Rev != 0 && !old.Expired(cluster.WallClock()):
 		return nil, s2.Errorf(s2.CodeExists, "a token with the id %q exists: revoke it, or choose another id", id)
 	}
 	return []core.Write{core.If(rows[0].Version), core.Put(keys.Token(id), token.Encode())}, s.admitToken(token, issuer)
@@ -117,7 +117,7 @@ func (s *Service) admitToken(token format.Token, issuer *tenant.ID) error {
 	if issuer != nil && nearlyFull {
 		return s2.Errorf(s2.CodeRateLimited, "the metastore is nearly full (see nova status): retry later, or ask an administrator")
 	}
-	lasts := token.ExpiresAt == 0 || token.ExpiresAt > daemon.WallClock()+shortLived
+	lasts := token.ExpiresAt == 0 || token.ExpiresAt > cluster.WallClock()+shortLived
 	if lasts && nearlyFull {
 		return s2.Errorf(s2.CodeRateLimited, "the metastore is nearly full (see nova status): retry later, or let the token expire within a day")
 	}
@@ -161,7 +161,7 @@ func (s *Service) RevokeToken(ctx context.Context, id string) error {
 		return tell(err, api.ToRead, "revoke token %q", id)
 	}
 	token, _ := format.DecodeToken(found.Val) // A damaged row is revoked like any other.
-	if found.Rev == 0 || token.Expired(daemon.WallClock()) {
+	if found.Rev == 0 || token.Expired(cluster.WallClock()) {
 		return s2.Errorf(s2.CodeTokenNotFound, "there is no token with the id %q among those that the API has issued: to revoke one of a --tokens file, remove its lines from the file of every server", id)
 	}
 	s.tokens.Reject(token.Hash)
@@ -178,7 +178,7 @@ func (s *Service) ListTokens(ctx context.Context, l s2.List) (out s2.TokenList, 
 		}
 		for _, row := range rows {
 			stored, info, _ := decodeToken(row) // A damaged row is listed with an empty scope.
-			if l.StartAfter = info.ID; stored.Expired(daemon.WallClock()) {
+			if l.StartAfter = info.ID; stored.Expired(cluster.WallClock()) {
 				continue
 			}
 			if out.HasMore = len(out.AccessTokens) == limit; out.HasMore {

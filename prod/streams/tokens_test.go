@@ -19,10 +19,11 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/access"
+	"nova/prod/admin"
 	"nova/prod/admin/verify"
 	"nova/prod/api"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star"
 )
 
 // forwarding is a star that leads no stream.
@@ -52,7 +53,7 @@ func newSecured(t *testing.T, changes ...func(*core.Dials)) *secured {
 	if err := errors.Join(err, unwritten, unread); err != nil {
 		t.Fatal(err)
 	}
-	listen := func(service api.Service, session *daemon.Session) {
+	listen := func(service api.Service, session *star.Session) {
 		url, _ := s.stores.Serve(api.New(api.Config{Service: service, Tokens: tokens, Stars: s.transport}))
 		s.urls = append(s.urls, url)
 	}
@@ -279,7 +280,7 @@ func testLifeOfAToken(t *testing.T) {
 	if rows, _, err := s.leader.Session.Scan(t.Context(), from, end, 100); err != nil || len(rows) != 3 {
 		t.Errorf("%d rows are left, want 3: %v", len(rows), err)
 	}
-	if v, err := daemon.Verify(t.Context(), s.cluster, verify.Options{}); err != nil || len(v.Breaches) > 0 {
+	if v, err := admin.Verify(t.Context(), s.cluster, verify.Options{}); err != nil || len(v.Breaches) > 0 {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
 }

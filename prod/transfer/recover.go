@@ -8,12 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/human"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/s2"
 	"nova/prod/server"
+	"nova/prod/star"
 )
 
 // HoldFor is how long the source of an unfinished recovery stays, at least.
@@ -21,8 +23,8 @@ const HoldFor = time.Hour
 
 // Recovery copies a stream or a basin as it was at a time.
 type Recovery struct {
-	Config   daemon.Config // of the buckets
-	Cluster  string        // see daemon.RestoreOptions
+	Config   cluster.Config // of the buckets
+	Cluster  string         // see restore.Options
 	At       time.Time
 	From, To Name
 	// Prefix goes before the names of both streams, or selects the streams of a basin; "": the token's auto-prefix.
@@ -38,7 +40,7 @@ type Recovery struct {
 	AcceptLoss bool
 
 	// These are told of the progress. Calls may be concurrent.
-	OnPhase   func(restore.Phase)
+	OnPhase   func(corerestore.Phase)
 	OnCreated func(Name) // of a stream or a basin
 	OnWarning func(text string)
 
@@ -77,17 +79,17 @@ type WrongTime struct {
 
 // Run returns the other cluster into which it has written, or "".
 func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
-	o := daemon.RestoreOptions{Cluster: r.Cluster, Progress: func(p restore.Report) { r.OnPhase(p.Phase) }}
+	o := restore.Options{Cluster: r.Cluster, Progress: func(p corerestore.Report) { r.OnPhase(p.Phase) }}
 	typed := r.within(r.Prefix) // The hold must not wait for the server.
 	o.Until = max(typed.At, 1)
 	typed.Provisional = r.Prefix == ""
 	name := fmt.Sprint(o.Until, r.From, r.To)
-	hold := daemon.Hold{Name: name + r.Prefix, For: r.HoldFor, About: typed}
+	hold := restore.Hold{Name: name + r.Prefix, For: r.HoldFor, About: typed}
 	if typed.Provisional { // It must not replace the hold of a run without a prefix.
 		hold.Name = "provisional " + name
 	}
-	past, err := daemon.OpenPast(ctx, r.Config, o, hold)
-	if gone, ok := errors.AsType[*daemon.OutsideError](err); ok {
+	past, err := restore.OpenPast(ctx, r.Config, o, hold)
+	if gone, ok := errors.AsType[*restore.OutsideError](err); ok {
 		return "", r.keepPartial(ctx, gone)
 	} else if err != nil {
 		return "", unchanged(err)
@@ -120,7 +122,7 @@ func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
 
 func unchanged(err error) error { return fmt.Errorf("nothing was changed: %w", err) }
 
-func (s *session) copyFrom(ctx context.Context, past *daemon.Past) error {
+func (s *session) copyFrom(ctx context.Context, past *restore.Past) error {
 	source, stop := server.ServePast(past, s.keyOptions()...)
 	defer stop()
 	c := &s.copier
@@ -161,13 +163,13 @@ func (s *session) copyFrom(ctx context.Context, past *daemon.Past) error {
 }
 
 // reportLosses warns of the losses that may concern the result, and counts them unless they are accepted.
-func (s *session) reportLosses(ctx context.Context, past *daemon.Past) (n int) {
+func (s *session) reportLosses(ctx context.Context, past *restore.Past) (n int) {
 	harmless := s.slotsBeforeAll(ctx, past)
 	for _, loss := range past.Losses {
-		if slices.ContainsFunc(harmless, func(l restore.SlotLoss) bool { return l.What == loss }) {
+		if slices.ContainsFunc(harmless, func(l corerestore.SlotLoss) bool { return l.What == loss }) {
 			continue
 		}
-		i := slices.IndexFunc(past.OfStreams, func(l restore.StreamLoss) bool { return l.What == loss })
+		i := slices.IndexFunc(past.OfStreams, func(l corerestore.StreamLoss) bool { return l.What == loss })
 		if i >= 0 && !s.covers(Name{past.OfStreams[i].Basin, past.OfStreams[i].Stream}) {
 			continue
 		}
@@ -181,12 +183,12 @@ func (s *session) reportLosses(ctx context.Context, past *daemon.Past) (n int) {
 }
 
 // slotsBeforeAll returns the lost slots in which no recovered stream can have ended. A gap is a loss of its own.
-func (s *session) slotsBeforeAll(ctx context.Context, past *daemon.Past) []restore.SlotLoss {
+func (s *session) slotsBeforeAll(ctx context.Context, past *restore.Past) []corerestore.SlotLoss {
 	slots := past.OfSlots
 	if len(slots) == 0 {
 		return nil
 	}
-	if err := s.eachStream(ctx, past, func(in daemon.Info) (err error) {
+	if err := s.eachStream(ctx, past, func(in star.Info) (err error) {
 		slots, err = past.SlotsBefore(ctx, &in, slots)
 		return err
 	}); err != nil {

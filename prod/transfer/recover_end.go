@@ -11,19 +11,20 @@ import (
 
 	"nova/internal/human"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/s2"
 )
 
 // endEarlierHolds ends the holds that a success has made useless: those of its source that have its time or its
 // target. Any other may be somebody's only way back to its time, and is only named.
-func (s *session) endEarlierHolds(ctx context.Context, buckets *daemon.Buckets) {
-	all, err := daemon.Holds(ctx, buckets)
+func (s *session) endEarlierHolds(ctx context.Context, buckets *cluster.Buckets) {
+	all, err := restore.Holds(ctx, buckets)
 	for _, h := range all {
 		own, asTyped := sameSource(h.Recovery, s.order), h.Provisional && sameSource(h.Recovery, s.within(s.Prefix))
 		switch {
 		case (own || asTyped) && h.At == s.order.At, own && targetOf(h.Recovery) == targetOf(s.order) && !s.tooLate:
-			err = errors.Join(err, daemon.EndHold(ctx, buckets, h))
+			err = errors.Join(err, restore.EndHold(ctx, buckets, h))
 			if !h.Provisional && targetOf(h.Recovery) != targetOf(s.order) {
 				s.warnIfLeftClosed(ctx, h.Recovery)
 			}
@@ -39,7 +40,7 @@ func (s *session) endEarlierHolds(ctx context.Context, buckets *daemon.Buckets) 
 }
 
 // warnIfLeftClosed warns of the target of an earlier order, unless that is known to be open or absent.
-func (s *session) warnIfLeftClosed(ctx context.Context, o daemon.Recovery) {
+func (s *session) warnIfLeftClosed(ctx context.Context, o restore.Recovery) {
 	whole := targetOf(o)
 	server, err := s.connect("")
 	if err == nil && o.Stream != "" && s.checkScope(o) == nil {
@@ -60,7 +61,7 @@ var ErrNothingToAbort = errors.New("there is no such unfinished recovery")
 // their closed streams, opens their basins, and ends their holds. Streams that are whole stay. Done is told of each step.
 // If From is To and At is zero, it gives up all recoveries into To: a closed stream does not tell its source.
 func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
-	buckets, err := daemon.OpenBuckets(ctx, r.Config, r.Cluster)
+	buckets, err := restore.OpenBuckets(ctx, r.Config, r.Cluster)
 	if err != nil {
 		return unchanged(err)
 	}
@@ -69,12 +70,12 @@ func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
 	if err != nil {
 		return unchanged(err)
 	}
-	holds, err := daemon.Holds(ctx, buckets)
+	holds, err := restore.Holds(ctx, buckets)
 	if err != nil {
 		return unchanged(err)
 	}
 	anySource := r.From == r.To && s.order.At == 0
-	holds = slices.DeleteFunc(holds, func(h daemon.Held) bool {
+	holds = slices.DeleteFunc(holds, func(h restore.Held) bool {
 		if anySource && !h.Provisional && targetOf(h.Recovery) == targetOf(s.order) {
 			return !strings.HasPrefix(h.Prefix, s.order.Prefix) || s.checkScope(h.Recovery) != nil
 		}
@@ -91,7 +92,7 @@ func (r *Recovery) Abort(ctx context.Context, done func(text string)) error {
 		if err := s.removeResult(ctx, h.Recovery, report); err != nil {
 			return err
 		}
-		if err := daemon.EndHold(ctx, buckets, h); err != nil {
+		if err := restore.EndHold(ctx, buckets, h); err != nil {
 			return err
 		}
 		report(fmt.Sprintf("ended the hold on %s as of %s", sourceOf(h.Recovery), human.Instant(timeOf(h.At))))
@@ -107,7 +108,7 @@ const ofNoRecovery = "of no recovery"
 
 // removeResult deletes the streams that an order keeps closed, and opens its basin. Only a refusal by the
 // server shows that no client has written to a stream.
-func (s *session) removeResult(ctx context.Context, o daemon.Recovery, done func(string)) error {
+func (s *session) removeResult(ctx context.Context, o restore.Recovery, done func(string)) error {
 	own, errOwn := s.connect(s.keyOf(o))
 	other, errOther := s.connect(ofNoRecovery)
 	if err := cmp.Or(errOwn, errOther, s.checkScope(o)); err != nil {
@@ -140,7 +141,7 @@ func (s *session) removeResult(ctx context.Context, o daemon.Recovery, done func
 }
 
 // results lists the streams into which an order may have written. That of a single stream has only its name.
-func (s *session) results(ctx context.Context, server *client.Client, o daemon.Recovery) iter.Seq2[s2.StreamInfo, error] {
+func (s *session) results(ctx context.Context, server *client.Client, o restore.Recovery) iter.Seq2[s2.StreamInfo, error] {
 	if o.ToStream != "" {
 		return only(s2.StreamInfo{Name: s.sent(targetOf(o)).Stream})
 	}

@@ -10,13 +10,14 @@ import (
 
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
+	"nova/prod/status"
 )
 
 func TestATenantsSuccessLeavesTheOperatorsHold(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		ctx, all, acme := c.t.Context(), Name{Basin: basin}, c.tenant("acme/")
 		c.fill(orders, "a")
 		c.fill(Name{basin, "acme/events"}, "own")
@@ -41,7 +42,7 @@ func TestATenantsSuccessLeavesTheOperatorsHold(t *testing.T) {
 
 func TestASuccessNamesTheTargetThatStaysClosed(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		acme, source := c.tenant("acme/"), Name{basin, "acme/orders"}
 		c.fill(source, "a")
 		at := c.remove(source)
@@ -67,7 +68,7 @@ func TestASuccessNamesTheTargetThatStaysClosed(t *testing.T) {
 
 func TestAnAbortWithoutATimeGoesBySourceOrByTarget(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		c.fill(orders, "a")
 		c.interrupt(c.recovery(orders, result, c.remove(orders)))
 		err := c.recovery(Name{Basin: "unrelated"}, Name{Basin: basin}, time.Time{}).Abort(c.t.Context(), func(string) {})
@@ -82,8 +83,8 @@ func TestAnAbortWithoutATimeGoesBySourceOrByTarget(t *testing.T) {
 }
 
 func TestRefusalsByAClosedStreamAreCounted(t *testing.T) {
-	inBubble(t, func(c *cluster) {
-		metrics := daemon.Metrics(&daemon.Counters{}, nil)
+	inBubble(t, func(c *testCluster) {
+		metrics := status.Metrics(&cluster.Counters{}, nil)
 		sample := func(name string) string {
 			w := httptest.NewRecorder()
 			metrics.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
@@ -113,7 +114,7 @@ func TestRefusalsByAClosedStreamAreCounted(t *testing.T) {
 }
 
 func TestATokenThatCannotOpenAResultCreatesNone(t *testing.T) {
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		all := &s2.ResourceSet{Prefix: new("")}
 		ops := []s2.Op{s2.OpListStreams, s2.OpCreateStream, s2.OpGetStreamConfig, s2.OpAppend, s2.OpRead, s2.OpCheckTail}
 		token, err := c.api.IssueToken(c.t.Context(), s2.TokenInfo{ID: "t", Scope: s2.Scope{Basins: all, Streams: all, Ops: ops}})
@@ -130,7 +131,7 @@ func TestATokenThatCannotOpenAResultCreatesNone(t *testing.T) {
 }
 
 func TestAnEarlierLossDoesNotStopARecovery(t *testing.T) {
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		c.fill(orders, "a")
 		batch := client.Batch{Records: []client.Record{{Record: lostRecord()}, client.Text("c")}}
 		_, err := c.api.Stream(basin, orders.Stream).Append(c.t.Context(), batch)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 	"nova/prod/s2"
 )
 
@@ -34,7 +34,7 @@ type search struct {
 }
 
 // keepPartial ends a recovery whose time is no longer kept. With AcceptLoss it opens what was copied.
-func (r *Recovery) keepPartial(ctx context.Context, gone *daemon.OutsideError) error {
+func (r *Recovery) keepPartial(ctx context.Context, gone *restore.OutsideError) error {
 	var found []partial
 	var opener *client.Client
 	s, err := r.beginSearch(ctx, gone)
@@ -73,7 +73,7 @@ func (r *Recovery) keepPartial(ctx context.Context, gone *daemon.OutsideError) e
 	return nil
 }
 
-func (r *Recovery) beginSearch(ctx context.Context, gone *daemon.OutsideError) (*search, error) {
+func (r *Recovery) beginSearch(ctx context.Context, gone *restore.OutsideError) (*search, error) {
 	s, err := r.begin(ctx, gone.Cluster)
 	if err != nil {
 		return nil, err

@@ -14,13 +14,14 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/api"
+	"nova/prod/auditor"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 	"nova/prod/s2"
 )
 
 // interruptHalfway lets a recovery append one batch.
-func (c *cluster) interruptHalfway(a *attempt) {
+func (c *testCluster) interruptHalfway(a *attempt) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	defer cancel()
 	appends := 0
@@ -43,7 +44,7 @@ func TestWhatWasCopiedCanBeKeptOnceItsSourceIsGone(t *testing.T) {
 		from, to Name
 		earlier  time.Duration // than the time of the first run
 	}{{orders, result, 0}, {orders, result, time.Hour}, {Name{Basin: basin}, Name{Basin: "other-basin"}, time.Hour}} {
-		inBubble(t, func(c *cluster) {
+		inBubble(t, func(c *testCluster) {
 			ctx, large, copied := c.t.Context(), strings.Repeat("x", batchBytes*2/3), test.to
 			if copied.Stream == "" {
 				copied.Stream = orders.Stream
@@ -81,7 +82,7 @@ func TestABasinWithoutAClosedStreamOpensOnceItsSourceIsGone(t *testing.T) {
 		killedAt string
 		earlier  time.Duration // than the time of the first run
 	}{{"PATCH /v1/basins/", 0}, {"POST /v1/streams", time.Hour}} {
-		inBubble(t, func(c *cluster) {
+		inBubble(t, func(c *testCluster) {
 			from, to := Name{Basin: basin}, Name{Basin: "other-basin"}
 			c.fill(orders, "a")
 			at := c.remove(orders)
@@ -120,21 +121,21 @@ func TestABasinWithoutAClosedStreamOpensOnceItsSourceIsGone(t *testing.T) {
 }
 
 func TestAWrongTimeAsksABoundedNumberOfStreams(t *testing.T) {
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		for i := range mostSearched + 20 {
 			c.fill(Name{basin, fmt.Sprint("s", i)}, "")
 		}
 		a, requests := c.recovery(Name{Basin: basin}, Name{Basin: basin}, time.Now().Add(-time.Hour)), 0
 		a.before = func(*http.Request) error { requests++; return nil }
-		if err := a.run(c.t.Context()); !errors.As(err, new(*daemon.OutsideError)) || errors.Is(err, ErrLeftClosed) || requests > mostSearched+5 {
+		if err := a.run(c.t.Context()); !errors.As(err, new(*restore.OutsideError)) || errors.Is(err, ErrLeftClosed) || requests > mostSearched+5 {
 			c.t.Errorf("after %d requests it ends with %v", requests, err)
 		}
 	})
 }
 
 func TestALostSlotConcernsOnlyTheStreamsThatMayEndInIt(t *testing.T) {
-	inBubble(t, func(c *cluster) {
-		_, err := daemon.PauseDuties(c.t.Context(), c.on.Metadata, time.Hour, "the records stay in slots", keys.Denorm)
+	inBubble(t, func(c *testCluster) {
+		_, err := auditor.PauseDuties(c.t.Context(), c.on.Metadata, time.Hour, "the records stay in slots", keys.Denorm)
 		must(c.t, err)
 		time.Sleep(5 * time.Second)
 		earlier, later := Name{basin, "earlier"}, Name{basin, "later"}
@@ -178,7 +179,7 @@ func TestATenantsRecoveryFitsItsLimitOrChangesNothing(t *testing.T) {
 }
 
 func TestATokenForOneStreamRecoversIt(t *testing.T) {
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		info := tenantToken("one")
 		info.AutoPrefixStreams, info.Scope.Streams = false, &s2.ResourceSet{Exact: &orders.Stream}
 		token, err := c.api.IssueToken(c.t.Context(), info)
@@ -193,7 +194,7 @@ func TestATokenForOneStreamRecoversIt(t *testing.T) {
 }
 
 // clientWith returns a client with a token that gives up at once.
-func (c *cluster) clientWith(token string) *client.Client {
+func (c *testCluster) clientWith(token string) *client.Client {
 	api, err := client.New(c.url, client.Over(c.over), client.Patience(0), client.Token(token))
 	must(c.t, err)
 	return api

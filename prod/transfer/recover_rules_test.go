@@ -13,8 +13,9 @@ import (
 	"nova/core/backup"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
+	"nova/prod/auditor"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 	"nova/prod/s2"
 )
 
@@ -27,20 +28,20 @@ func tenantToken(prefix string) s2.TokenInfo {
 }
 
 // tenant issues a token with an auto-prefix.
-func (c *cluster) tenant(prefix string) string {
+func (c *testCluster) tenant(prefix string) string {
 	token, err := c.api.IssueToken(c.t.Context(), tenantToken(prefix))
 	must(c.t, err)
 	return token
 }
 
 // impatient returns a client that gives up after a second.
-func (c *cluster) impatient() *client.Client {
+func (c *testCluster) impatient() *client.Client {
 	api, err := client.New(c.url, client.Over(c.over), client.Patience(0))
 	must(c.t, err)
 	return api
 }
 
-func (c *cluster) wantClosed(name Name) {
+func (c *testCluster) wantClosed(name Name) {
 	c.t.Helper()
 	ctx, s := c.t.Context(), c.impatient().Stream(name.Basin, name.Stream)
 	_, appending := s.Append(ctx, client.Batch{Records: []client.Record{client.Text("early")}})
@@ -54,16 +55,16 @@ func (c *cluster) wantClosed(name Name) {
 	}
 }
 
-func (c *cluster) wantAbsent(name Name) {
+func (c *testCluster) wantAbsent(name Name) {
 	c.t.Helper()
 	if _, err := c.api.Stream(name.Basin, name.Stream).Config(c.t.Context()); !isAbsent(err) {
 		c.t.Errorf("%s exists: %v", name, err)
 	}
 }
 
-func (c *cluster) wantHolds(n int) []daemon.Held {
+func (c *testCluster) wantHolds(n int) []restore.Held {
 	c.t.Helper()
-	holds, err := daemon.Holds(c.t.Context(), c.on.Buckets)
+	holds, err := restore.Holds(c.t.Context(), c.on.Buckets)
 	if err != nil || len(holds) != n {
 		c.t.Fatalf("the holds are %+v, want %d: %v", holds, n, err)
 	}
@@ -72,7 +73,7 @@ func (c *cluster) wantHolds(n int) []daemon.Held {
 
 func TestSourceAndTargetHaveOneScope(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		ctx, events, acme := c.t.Context(), Name{basin, "events"}, c.tenant("acme/")
 		c.fill(events, "foreign")
 		c.fill(Name{basin, "secret"}, "foreign")
@@ -99,7 +100,7 @@ func TestSourceAndTargetHaveOneScope(t *testing.T) {
 }
 
 // loseLast removes the last object under a prefix from every store, and returns its key.
-func (c *cluster) loseLast(prefix string) (key string) {
+func (c *testCluster) loseLast(prefix string) (key string) {
 	c.stores.Locked(func() {
 		for _, b := range c.stores.World.Buckets() {
 			for i := range b.Len() {
@@ -120,10 +121,10 @@ func TestAShortRecoveryFails(t *testing.T) {
 		settles          time.Duration
 	}{{"last slot", keys.SlotsPrefix, "a", 0}, {"settled object", "data/", " ", 8 * time.Second}} {
 		t.Run(test.name, func(t *testing.T) {
-			inBubble(t, func(c *cluster) {
+			inBubble(t, func(c *testCluster) {
 				c.fill(orders, "a b")
 				time.Sleep(test.settles)
-				_, err := daemon.PauseDuties(c.t.Context(), c.on.Metadata, time.Hour, "the invariants still see a lost object", keys.Reap)
+				_, err := auditor.PauseDuties(c.t.Context(), c.on.Metadata, time.Hour, "the invariants still see a lost object", keys.Reap)
 				must(c.t, err)
 				at := c.remove(orders)
 				time.Sleep(4 * time.Second) // A backup follows.
@@ -144,7 +145,7 @@ func TestAShortRecoveryFails(t *testing.T) {
 
 func TestAResultIsClosedUntilItIsWhole(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		ctx := c.t.Context()
 		c.fill(orders, "a b")
 		earlier, at := moment(), c.remove(orders)
@@ -168,7 +169,7 @@ func TestAResultIsClosedUntilItIsWhole(t *testing.T) {
 
 func TestABasinIsClosedUntilItIsWholeOrAborted(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		ctx, from := c.t.Context(), Name{Basin: "my-basin"}
 		must(c.t, c.api.CreateBasin(ctx, from.Basin, s2.BasinConfig{CreateStreamOnAppend: true}))
 		for i := range 18 { // More than are copied at once.
@@ -194,7 +195,7 @@ func TestABasinIsClosedUntilItIsWholeOrAborted(t *testing.T) {
 
 func TestHoldsEndWithASuccessOrAnAbort(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		ctx, first, older := c.t.Context(), Name{basin, "first"}, Name{basin, "older"}
 		c.fill(orders, "a")
 		earlier, at := moment(), c.remove(orders)
@@ -218,7 +219,7 @@ func TestHoldsEndWithASuccessOrAnAbort(t *testing.T) {
 }
 
 func TestAuditorsShortenAHoldOfAYear(t *testing.T) {
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		c.fill(orders, "a")
 		a := c.recovery(orders, result, c.remove(orders))
 		a.HoldFor = 365 * 24 * time.Hour
@@ -250,7 +251,7 @@ func (d smallDisk) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestARecoveryNeedsRoomAndWaitsForIt(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		body := strings.Repeat("x", 10_000)
 		c.fill(orders, body)
 		at := c.remove(orders)
@@ -272,7 +273,7 @@ func TestARecoveryNeedsRoomAndWaitsForIt(t *testing.T) {
 }
 
 func TestARecoveryNamesThePolicyThatItDrops(t *testing.T) {
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		ctx, s := c.t.Context(), c.api.Stream(basin, orders.Stream)
 		must(c.t, s.Create(ctx, keeping(3600, 0)))
 		c.fill(orders, "a")

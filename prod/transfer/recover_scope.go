@@ -13,7 +13,7 @@ import (
 	"nova/core/format"
 	"nova/internal/human"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 	"nova/prod/s2"
 )
 
@@ -23,8 +23,8 @@ import (
 // taken off a name only to send it to the server.
 type session struct {
 	*Recovery
-	order     daemon.Recovery // with whole names
-	cluster   string          // the id of the buckets' cluster
+	order     restore.Recovery // with whole names
+	cluster   string           // the id of the buckets' cluster
 	server    client.Cluster
 	implied   string // the prefix that the server adds
 	elsewhere string // see Run
@@ -33,8 +33,8 @@ type session struct {
 }
 
 // within returns the order with a prefix before its names.
-func (r *Recovery) within(prefix string) daemon.Recovery {
-	o := daemon.Recovery{Basin: r.From.Basin, ToBasin: r.To.Basin}
+func (r *Recovery) within(prefix string) restore.Recovery {
+	o := restore.Recovery{Basin: r.From.Basin, ToBasin: r.To.Basin}
 	if !r.At.IsZero() {
 		o.At = core.Ms(max(r.At.UnixMilli(), 1))
 	}
@@ -49,10 +49,12 @@ func (r *Recovery) within(prefix string) daemon.Recovery {
 	return o
 }
 
-func sourceOf(o daemon.Recovery) Name { return Name{o.Basin, o.Stream} }
-func targetOf(o daemon.Recovery) Name { return Name{o.ToBasin, o.ToStream} }
+func sourceOf(o restore.Recovery) Name { return Name{o.Basin, o.Stream} }
+func targetOf(o restore.Recovery) Name { return Name{o.ToBasin, o.ToStream} }
 
-func sameSource(a, b daemon.Recovery) bool { return sourceOf(a) == sourceOf(b) && a.Prefix == b.Prefix }
+func sameSource(a, b restore.Recovery) bool {
+	return sourceOf(a) == sourceOf(b) && a.Prefix == b.Prefix
+}
 
 // begin asks the server for its cluster and for the token's prefix.
 func (r *Recovery) begin(ctx context.Context, read format.Cluster) (*session, error) {
@@ -80,7 +82,7 @@ func (r *Recovery) begin(ctx context.Context, read format.Cluster) (*session, er
 }
 
 // checkScope refuses names that the token cannot reach.
-func (s *session) checkScope(o daemon.Recovery) error {
+func (s *session) checkScope(o restore.Recovery) error {
 	source := cmp.Or(o.Stream, o.Prefix)
 	for _, name := range []string{source, cmp.Or(o.ToStream, source)} {
 		if !strings.HasPrefix(name, s.implied) || o.Stream != "" && name == s.implied {
@@ -104,7 +106,7 @@ func (s *session) covers(n Name) bool {
 }
 
 // keyOf returns the value of s2.RecoveryHeader. Recoveries with the same key append the same records.
-func (s *session) keyOf(o daemon.Recovery) string {
+func (s *session) keyOf(o restore.Recovery) string {
 	if o.At == 0 {
 		return s2.AnyRecovery
 	}

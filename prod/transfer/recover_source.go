@@ -9,13 +9,14 @@ import (
 
 	"nova/internal/human"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/restore"
+	"nova/prod/star"
 )
 
 // eachStream calls f for each stream of the past that is recovered.
-func (s *session) eachStream(ctx context.Context, past *daemon.Past, f func(daemon.Info) error) error {
+func (s *session) eachStream(ctx context.Context, past *restore.Past, f func(star.Info) error) error {
 	if s.order.Stream == "" {
-		return past.Session.Streams(ctx, s.order.Basin, func(in daemon.Info) error {
+		return past.Session.Streams(ctx, s.order.Basin, func(in star.Info) error {
 			if !s.covers(Name{in.Stream.Bucket, in.Stream.Name}) {
 				return nil
 			}
@@ -34,7 +35,7 @@ func (s *session) eachStream(ctx context.Context, past *daemon.Past, f func(daem
 }
 
 // resultOf returns the name that the server is sent for the result of a stream.
-func (s *session) resultOf(in *daemon.Info) Name {
+func (s *session) resultOf(in *star.Info) Name {
 	return s.sent(Name{s.order.ToBasin, cmp.Or(s.order.ToStream, in.Stream.Name)})
 }
 
@@ -46,7 +47,7 @@ var ErrNoQuota = errors.New("the token's tenant would exceed its limit stored-by
 
 // checkRoom refuses a recovery that would stop all appends, or those of its tenant. On the disk, each record
 // is written to a slot and rewritten, and the hold keeps both.
-func (s *session) checkRoom(ctx context.Context, past *daemon.Past, target *client.Client) error {
+func (s *session) checkRoom(ctx context.Context, past *restore.Past, target *client.Client) error {
 	room, quota := s.server.Room, s.server.Quota
 	if room == nil && quota == nil {
 		return nil
@@ -55,7 +56,7 @@ func (s *session) checkRoom(ctx context.Context, past *daemon.Past, target *clie
 	var size int64
 	for _, asksTarget := range []bool{false, true} { // What an earlier run has copied needs no room.
 		size = 0
-		err := s.eachStream(ctx, past, func(in daemon.Info) error {
+		err := s.eachStream(ctx, past, func(in star.Info) error {
 			if to := s.resultOf(&in); asksTarget {
 				tail, _ := target.Stream(to.Basin, to.Stream).Tail(ctx) // Without an answer all records count.
 				in.First = max(in.First, tail.SeqNum)
@@ -85,9 +86,9 @@ type Policy struct {
 }
 
 // notePolicies sets Recovery.Policies.
-func (s *session) notePolicies(ctx context.Context, past *daemon.Past, target *client.Client) error {
+func (s *session) notePolicies(ctx context.Context, past *restore.Past, target *client.Client) error {
 	s.Policies = nil
-	return s.eachStream(ctx, past, func(in daemon.Info) error {
+	return s.eachStream(ctx, past, func(in star.Info) error {
 		age, empty := uint64(in.Stream.MaxAge+999)/1000, uint64(in.Stream.DeleteOnEmpty+999)/1000
 		if s.order.Stream != "" {
 			s.warnOfShorterAge(ctx, target, age)

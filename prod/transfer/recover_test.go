@@ -14,53 +14,56 @@ import (
 	"time"
 
 	"nova/core/keys"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
 	"nova/prod/api"
+	"nova/prod/auditor"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/s2"
 	"nova/prod/server"
+	"nova/prod/star"
 	"nova/prod/streams"
 )
 
-// cluster is a server with a star and an auditor, on stores in memory.
-type cluster struct {
+// testCluster is a server with a star and an auditor, on stores in memory.
+type testCluster struct {
 	t      *testing.T
 	stores *memstores.Stores
-	config daemon.Config
+	config cluster.Config
 	window time.Duration
 	url    string
 	over   *http.Transport
 	api    *client.Client
 	keyed  *client.Client // has testKey
-	on     *daemon.Cluster
+	on     *cluster.Cluster
 }
 
 var testKey = s2.EncryptionKey{1}
 
-func inBubble(t *testing.T, test func(*cluster)) {
+func inBubble(t *testing.T, test func(*testCluster)) {
 	synctest.Test(t, func(t *testing.T) { test(newCluster(t)) })
 }
 
-func newCluster(t *testing.T) *cluster { return newLimitedCluster(t, api.TenantLimits{}) }
+func newCluster(t *testing.T) *testCluster { return newLimitedCluster(t, api.TenantLimits{}) }
 
-func newLimitedCluster(t *testing.T, limits api.TenantLimits) *cluster {
-	d := daemon.Local()
+func newLimitedCluster(t *testing.T, limits api.TenantLimits) *testCluster {
+	d := cluster.Local()
 	d.Shards, d.PollEvery = 1, 1000
 	s := memstores.Start(t, d)
-	c := &cluster{t: t, stores: s, window: time.Duration(d.ReadGrace) * time.Millisecond, over: &http.Transport{DialContext: s.DialContext}}
-	c.config = daemon.Config{Meta: s.Meta, S3: s.S3, Buckets: s.Buckets, Dials: d, Log: slog.New(slog.DiscardHandler), Unprobed: true}
-	_, err := daemon.Init(t.Context(), c.config, daemon.InitOptions{Name: "test"})
+	c := &testCluster{t: t, stores: s, window: time.Duration(d.ReadGrace) * time.Millisecond, over: &http.Transport{DialContext: s.DialContext}}
+	c.config = cluster.Config{Meta: s.Meta, S3: s.S3, Buckets: s.Buckets, Dials: d, Log: slog.New(slog.DiscardHandler), Unprobed: true}
+	_, err := cluster.Init(t.Context(), c.config, cluster.InitOptions{Name: "test"})
 	must(t, err)
-	on, err := daemon.Open(t.Context(), c.config)
+	on, err := cluster.Open(t.Context(), c.config)
 	must(t, err)
 	c.on = on
 	life, end := context.WithCancel(context.Background())
 	process, stopServing := server.New(c.config.Log), func() {}
 	_, err = process.Start(life, on, server.Roles{
-		Stars: []daemon.StarConfig{{ID: "star"}}, Auditors: []daemon.AuditorConfig{{ID: "auditor"}}, TenantLimits: limits,
+		Stars: []star.Config{{ID: "star"}}, Auditors: []auditor.Config{{ID: "auditor"}}, TenantLimits: limits,
 		Declare: func(context.Context, *streams.Service) error { return nil },
 		Listen: func(api *http.ServeMux) (string, error) {
 			c.url, stopServing = s.Serve(api)
@@ -77,7 +80,7 @@ func newLimitedCluster(t *testing.T, limits api.TenantLimits) *cluster {
 }
 
 // fill creates a stream unless it exists, and appends a record for each word.
-func (c *cluster) fill(name Name, words string) {
+func (c *testCluster) fill(name Name, words string) {
 	c.t.Helper()
 	s := c.api.Stream(name.Basin, name.Stream)
 	if err := s.Create(c.t.Context(), s2.StreamConfig{}); !s2.HasCode(err, s2.CodeExists) {
@@ -97,13 +100,13 @@ func moment() time.Time {
 }
 
 // remove deletes a stream, and returns a time before that.
-func (c *cluster) remove(name Name) time.Time {
+func (c *testCluster) remove(name Name) time.Time {
 	at := moment()
 	must(c.t, c.api.Stream(name.Basin, name.Stream).Delete(c.t.Context()))
 	return at
 }
 
-func (c *cluster) want(name Name, first uint64, words string) {
+func (c *testCluster) want(name Name, first uint64, words string) {
 	c.t.Helper()
 	var got []string
 	for r, err := range c.keyed.Stream(name.Basin, name.Stream).Read(c.t.Context(), client.From(0)) {
@@ -118,7 +121,7 @@ func (c *cluster) want(name Name, first uint64, words string) {
 }
 
 // objects counts those whose keys have a part.
-func (c *cluster) objects(part string) (n int) {
+func (c *testCluster) objects(part string) (n int) {
 	c.stores.Locked(func() {
 		for _, b := range c.stores.World.Buckets() {
 			for i := range b.Len() {
@@ -156,11 +159,11 @@ func (a *attempt) says(text string) bool {
 }
 
 // recovery prepares one that reads the cluster, and writes through its server.
-func (c *cluster) recovery(from, to Name, at time.Time) *attempt {
+func (c *testCluster) recovery(from, to Name, at time.Time) *attempt {
 	a := &attempt{over: c.over}
 	say := func(text string) { a.mu.Lock(); defer a.mu.Unlock(); a.said = append(a.said, text) }
 	a.Config, a.From, a.To, a.At, a.Key, a.HoldFor = c.config, from, to, at, &testKey, time.Minute
-	a.OnPhase, a.OnWarning, a.OnCreated = func(restore.Phase) {}, say, func(n Name) { say("created " + n.String()) }
+	a.OnPhase, a.OnWarning, a.OnCreated = func(corerestore.Phase) {}, say, func(n Name) { say("created " + n.String()) }
 	a.Connect = func(options ...client.Option) (*client.Client, error) {
 		return client.New(c.url, append(options, client.Over(a), client.Token(a.token))...)
 	}
@@ -177,7 +180,7 @@ func isCreate(r *http.Request) bool {
 }
 
 // interrupt runs a recovery up to its first append.
-func (c *cluster) interrupt(a *attempt) {
+func (c *testCluster) interrupt(a *attempt) {
 	c.t.Helper()
 	ctx, cancel := context.WithCancel(c.t.Context())
 	defer cancel()
@@ -196,7 +199,7 @@ var orders, result = Name{basin, "orders"}, Name{basin, "result"}
 
 func TestASlowRecoveryKeepsItsSource(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		c.fill(orders, "a b")
 		time.Sleep(5 * time.Second) // They are rewritten.
 		c.fill(orders, "c")
@@ -218,7 +221,7 @@ func TestASlowRecoveryKeepsItsSource(t *testing.T) {
 
 func TestAnInterruptedRecoveryResumesUntilItIsAbandoned(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		abandoned := Name{basin, "abandoned"}
 		c.fill(orders, "a b")
 		time.Sleep(5 * time.Second)
@@ -241,7 +244,7 @@ func TestAnInterruptedRecoveryResumesUntilItIsAbandoned(t *testing.T) {
 }
 
 func TestSkippedNumbersCostFewRequests(t *testing.T) {
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		const first = 3_000_000
 		c.fill(orders, "")
 		s := &streamCopy{Copier: &Copier{}, source: c.api.Stream(basin, orders.Stream), target: c.api.Stream(basin, orders.Stream)}
@@ -267,7 +270,7 @@ func TestPaddingNeverLeavesASingleNumber(t *testing.T) {
 }
 
 func TestARecoveryWritesIntoItsOwnCluster(t *testing.T) {
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		other := newCluster(c.t)
 		c.fill(orders, "a")
 		a := other.recovery(orders, result, c.remove(orders))
@@ -290,7 +293,7 @@ func TestARecoveryWritesIntoItsOwnCluster(t *testing.T) {
 }
 
 func TestARecoveryChangesNoStreamThatExists(t *testing.T) {
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		ctx, in := c.t.Context(), Name{Basin: "my-basin"}
 		named := func(stream string) Name { return Name{in.Basin, stream} }
 		must(c.t, c.api.CreateBasin(ctx, in.Basin, s2.BasinConfig{DefaultStreamConfig: new(keeping(3600, 0))}))
@@ -327,7 +330,7 @@ func TestARecoveryChangesNoStreamThatExists(t *testing.T) {
 
 func TestATimeAfterTheMistakeIsNoSuccess(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		ctx := c.t.Context()
 		c.fill(orders, "a b")
 		c.remove(orders)
@@ -361,7 +364,7 @@ func TestATimeAfterTheMistakeIsNoSuccess(t *testing.T) {
 // One run with a key copies or recovers a basin that has streams of both kinds.
 func TestEachStreamKeepsItsCipher(t *testing.T) {
 	tier.Long(t)
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		ctx, in := c.t.Context(), Name{Basin: "my-basin"}
 		must(c.t, c.api.CreateBasin(ctx, in.Basin, s2.BasinConfig{}))
 		c.fill(Name{in.Basin, "plain"}, "a")
@@ -392,9 +395,9 @@ func TestEachStreamKeepsItsCipher(t *testing.T) {
 func TestOnlyLossesOfTheResultMakeItIncomplete(t *testing.T) {
 	for stream, want := range map[string]int{orders.Stream: 1, "other": 0, "": 1} {
 		r := &Recovery{From: orders, OnWarning: func(string) {}}
-		past := &daemon.Past{Losses: []string{"a loss"}}
+		past := &restore.Past{Losses: []string{"a loss"}}
 		if stream != "" {
-			past.OfStreams = []restore.StreamLoss{{Basin: basin, Stream: stream, What: "a loss"}}
+			past.OfStreams = []corerestore.StreamLoss{{Basin: basin, Stream: stream, What: "a loss"}}
 		}
 		if got := (&session{Recovery: r, order: r.within("")}).reportLosses(t.Context(), past); got != want {
 			t.Errorf("a loss of the stream %q counts %d times, want %d", stream, got, want)

@@ -9,12 +9,12 @@ import (
 	"nova/core"
 	"nova/internal/human"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 )
 
 // checkTime warns of a time that evidently brings no record back. It refuses one that brings nothing at
 // all, since the empty result would take the name from the next attempt.
-func (s *session) checkTime(ctx context.Context, past *daemon.Past, source, present *client.Client) error {
+func (s *session) checkTime(ctx context.Context, past *restore.Past, source, present *client.Client) error {
 	hadRecords, isGone, err := s.survey(ctx, source, present)
 	from := sourceOf(s.order)
 	var finding string

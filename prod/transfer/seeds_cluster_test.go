@@ -16,9 +16,11 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/s2"
 	"nova/prod/server"
+	"nova/prod/star"
 	"nova/prod/store"
 	"nova/prod/streams"
 )
@@ -28,9 +30,9 @@ const homeBasin, newBasin, tenantPrefix = "home-basin", "new-basin", "acme/"
 // seedCluster is a server without an auditor, so that nothing is deleted. Host seeds recover beside auditors.
 type seedCluster struct {
 	*steptest.Case
-	config daemon.Config
+	config cluster.Config
 	bucket *memstores.Directory
-	on     *daemon.Cluster
+	on     *cluster.Cluster
 	link   link
 	api    *client.Client
 	tenant string // a token for tenantPrefix
@@ -40,21 +42,21 @@ func newSeedCluster(c *steptest.Case) *seedCluster {
 	dials, call := shipped.Dials(), steptest.Caller[core.Reply](c)
 	c.Latency, dials.Shards = 0, 1
 	s := &seedCluster{Case: c, bucket: &memstores.Directory{Name: "std", Call: call, Objects: map[string]string{}}}
-	s.config = daemon.Config{
+	s.config = cluster.Config{
 		Meta: memstores.NewTable(&dials, call), Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
 		S3: store.Config{Backend: s.bucket}, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 	}
 	ctx, process := c.Context(), server.New(s.config.Log)
-	_, err := daemon.Init(ctx, s.config, daemon.InitOptions{Name: "test"})
+	_, err := cluster.Init(ctx, s.config, cluster.InitOptions{Name: "test"})
 	must(c, err)
-	s.on, err = daemon.Open(ctx, s.config)
+	s.on, err = cluster.Open(ctx, s.config)
 	must(c, err)
 	c.Cleanup(func() {
 		process.Kill()
 		s.on.Close()
 	})
 	_, err = process.Start(ctx, s.on, server.Roles{
-		Stars: []daemon.StarConfig{{ID: "star"}}, Declare: func(context.Context, *streams.Service) error { return nil },
+		Stars: []star.Config{{ID: "star"}}, Declare: func(context.Context, *streams.Service) error { return nil },
 		Listen: func(api *http.ServeMux) (string, error) {
 			s.link.api = api
 			return "", nil
@@ -98,8 +100,8 @@ func (s *seedCluster) contents() map[Name]content {
 	return all
 }
 
-func (s *seedCluster) holds() (all []daemon.Recovery) {
-	held, err := daemon.Holds(s.Context(), s.on.Buckets)
+func (s *seedCluster) holds() (all []restore.Recovery) {
+	held, err := restore.Holds(s.Context(), s.on.Buckets)
 	must(s, err)
 	for _, h := range held {
 		all = append(all, h.Recovery)
@@ -109,7 +111,7 @@ func (s *seedCluster) holds() (all []daemon.Recovery) {
 
 func (s *seedCluster) backUp() {
 	time.Sleep(time.Duration(s.config.Dials.AbsorbEvery+1000) * time.Millisecond)
-	_, err := daemon.BackUp(s.Context(), s.on)
+	_, err := restore.BackUp(s.Context(), s.on)
 	must(s, err)
 }
 
@@ -121,7 +123,7 @@ func (s *seedCluster) drawSlot() string {
 }
 
 // without returns the configuration of a command that does not find an object.
-func (s *seedCluster) without(key string) daemon.Config {
+func (s *seedCluster) without(key string) cluster.Config {
 	config, view := s.config, &memstores.Directory{Name: s.bucket.Name, Objects: s.bucket.Objects}
 	view.Call = func(ctx context.Context, name string, effect func() core.Reply) (core.Reply, error) {
 		return s.bucket.Call(ctx, name, func() core.Reply {

@@ -13,10 +13,10 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/core"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/testkit/steptest"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 	"nova/prod/s2"
 )
 
@@ -25,11 +25,11 @@ import (
 func TestSeedsOfRecoveries(t *testing.T) {
 	coverage := steptest.Cover(t, keptPartial)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
-		s := &recoverySeed{seedCluster: newSeedCluster(c), past: map[core.Ms]map[Name]content{}, closedBy: map[Name]daemon.Recovery{}}
+		s := &recoverySeed{seedCluster: newSeedCluster(c), past: map[core.Ms]map[Name]content{}, closedBy: map[Name]restore.Recovery{}}
 		s.coverage = coverage
 		s.live()
 		o := s.drawOrder()
-		var ordered []daemon.Recovery
+		var ordered []restore.Recovery
 		for i := range 1 + c.Below("further commands", 4) {
 			s.command(o, i > 0 && steptest.Pick(c, "aborts", false, true))
 			ordered = append(ordered, o)
@@ -57,7 +57,7 @@ type recoverySeed struct {
 	times    []core.Ms
 	past     map[core.Ms]map[Name]content
 	present  map[Name]content
-	closedBy map[Name]daemon.Recovery // of streams, and of the basin that may be closed
+	closedBy map[Name]restore.Recovery // of streams, and of the basin that may be closed
 	hasLoss  bool
 	lostSlot string
 	coverage *steptest.Coverage
@@ -110,9 +110,9 @@ func (s *recoverySeed) loseSlot() {
 }
 
 // drawOrder returns one with whole names.
-func (s *recoverySeed) drawOrder() daemon.Recovery {
+func (s *recoverySeed) drawOrder() restore.Recovery {
 	stream := steptest.Pick(s.Case, "of", recoveredStreams[0], "", "b")
-	o := daemon.Recovery{Basin: homeBasin, At: s.times[1-s.Below("earlier", 2)], Stream: stream}
+	o := restore.Recovery{Basin: homeBasin, At: s.times[1-s.Below("earlier", 2)], Stream: stream}
 	if o.Stream == "" {
 		o.Prefix = steptest.Pick(s.Case, "prefix", "", tenantPrefix)
 	}
@@ -120,7 +120,7 @@ func (s *recoverySeed) drawOrder() daemon.Recovery {
 	return o
 }
 
-func (s *recoverySeed) drawTarget(o *daemon.Recovery) {
+func (s *recoverySeed) drawTarget(o *restore.Recovery) {
 	if o.Stream == "" {
 		o.ToBasin = steptest.Pick(s.Case, "into", newBasin, homeBasin)
 	} else {
@@ -131,15 +131,15 @@ func (s *recoverySeed) drawTarget(o *daemon.Recovery) {
 // recoveryRun is one command, and what it has found.
 type recoveryRun struct {
 	Recovery
-	order     daemon.Recovery
+	order     restore.Recovery
 	byTenant  bool
 	mayFail   bool
 	lacksRoom bool
 	before    map[Name]content
-	held      []daemon.Recovery
+	held      []restore.Recovery
 }
 
-func (s *recoverySeed) command(o daemon.Recovery, aborts bool) {
+func (s *recoverySeed) command(o restore.Recovery, aborts bool) {
 	ctx, interrupt := context.WithCancel(s.Context())
 	defer interrupt()
 	r, over, token := &recoveryRun{order: o, before: s.present, held: s.holds()}, s.link, ""
@@ -163,7 +163,7 @@ func (s *recoverySeed) command(o daemon.Recovery, aborts bool) {
 		left = steptest.Pick(s.Case, "of", "room=0&", "quota=0&") + left
 	}
 	r.Cluster, r.AnyCluster = steptest.Pick(s.Case, "cluster", "", "test"), steptest.Pick(s.Case, "any cluster", false, true)
-	r.OnPhase, r.OnCreated, r.OnWarning = func(restore.Phase) {}, func(Name) {}, func(text string) { s.Log(text) }
+	r.OnPhase, r.OnCreated, r.OnWarning = func(corerestore.Phase) {}, func(Name) {}, func(text string) { s.Log(text) }
 	r.Connect = func(options ...client.Option) (*client.Client, error) {
 		return client.New("server.invalid", append(options, client.Over(limitedServer{over, left}), client.Token(token))...)
 	}
@@ -196,14 +196,14 @@ func (s *recoverySeed) command(o daemon.Recovery, aborts bool) {
 }
 
 // repeatLate repeats an order before and after the undo window has passed, when holds may have ended.
-func (s *recoverySeed) repeatLate(o daemon.Recovery) {
+func (s *recoverySeed) repeatLate(o restore.Recovery) {
 	ctx := s.Context()
 	s.repeat(o, false)
 	if steptest.Pick(s.Case, "the holds end", true, false) {
-		all, err := daemon.Holds(ctx, s.on.Buckets)
+		all, err := restore.Holds(ctx, s.on.Buckets)
 		must(s, err)
 		for _, h := range all {
-			must(s, daemon.EndHold(ctx, s.on.Buckets, h))
+			must(s, restore.EndHold(ctx, s.on.Buckets, h))
 		}
 	}
 	time.Sleep(time.Duration(2*s.config.Dials.Skew) * time.Millisecond) // By any clock, the results are older than the backup.
@@ -216,7 +216,7 @@ func (s *recoverySeed) repeatLate(o daemon.Recovery) {
 
 // repeat may name a time that was never kept. A result opens short only if the loss is accepted and its source is gone,
 // and it keeps what it had.
-func (s *recoverySeed) repeat(o daemon.Recovery, isLate bool) {
+func (s *recoverySeed) repeat(o restore.Recovery, isLate bool) {
 	ctx, interrupt := context.WithCancel(s.Context())
 	defer interrupt()
 	r, over, held := Recovery{Config: s.config, From: sourceOf(o), To: targetOf(o), At: timeOf(o.At), Prefix: o.Prefix}, s.link, s.holds()
@@ -226,7 +226,7 @@ func (s *recoverySeed) repeat(o daemon.Recovery, isLate bool) {
 		r.At = r.At.Add(-time.Hour)
 	}
 	over.fault = drawFault(s.Case, interrupt)
-	r.OnPhase, r.OnCreated, r.OnWarning = func(restore.Phase) {}, func(Name) {}, func(text string) { s.Log(text) }
+	r.OnPhase, r.OnCreated, r.OnWarning = func(corerestore.Phase) {}, func(Name) {}, func(text string) { s.Log(text) }
 	r.Connect = func(options ...client.Option) (*client.Client, error) {
 		return client.New("server.invalid", append(options, client.Over(over))...)
 	}
@@ -266,7 +266,7 @@ func (s *recoverySeed) repeat(o daemon.Recovery, isLate bool) {
 }
 
 // isSamePast reports whether two orders append the same records to a stream.
-func isSamePast(a, b daemon.Recovery) bool { return a.At == b.At && sourceOf(a) == sourceOf(b) }
+func isSamePast(a, b restore.Recovery) bool { return a.At == b.At && sourceOf(a) == sourceOf(b) }
 
 func (s *recoverySeed) judgeRun(r *recoveryRun, err error) {
 	o, wanted := r.order, map[Name]content{}
@@ -296,7 +296,7 @@ func (s *recoverySeed) judgeRun(r *recoveryRun, err error) {
 	earlier, isTaken := s.closedBy[Name{Basin: o.ToBasin}]
 	isTaken = isTaken && !isSamePast(earlier, o)
 	if isTaken {
-		s.closedBy[targetOf(o)] = daemon.Recovery{} // Either may have created it.
+		s.closedBy[targetOf(o)] = restore.Recovery{} // Either may have created it.
 	} else if o.ToBasin == newBasin {
 		s.closedBy[targetOf(o)] = o
 	}
@@ -315,7 +315,7 @@ func (s *recoverySeed) judgeRun(r *recoveryRun, err error) {
 		opened -= p.Streams
 	}
 	held := s.holds()
-	hasHold := slices.ContainsFunc(held, func(h daemon.Recovery) bool { return h == o || h.Provisional && h.At == o.At })
+	hasHold := slices.ContainsFunc(held, func(h restore.Recovery) bool { return h == o || h.Provisional && h.At == o.At })
 	if err == nil && !r.mayFail && (slices.Contains(held, o) || opened != 0) || errors.As(err, new(*Unfinished)) && !hasHold {
 		s.Fatalf("the holds are %+v, and the dropped policies %+v", held, r.Policies)
 	}
@@ -329,7 +329,7 @@ func (s *recoverySeed) judgeRun(r *recoveryRun, err error) {
 
 func (s *recoverySeed) judgeAbort(r *recoveryRun, err error) {
 	o, held := r.order, s.holds()
-	isMeant := func(h daemon.Recovery) bool {
+	isMeant := func(h restore.Recovery) bool {
 		switch {
 		case r.To == Name{}:
 			return sourceOf(h) == sourceOf(o)

@@ -36,7 +36,7 @@ func innermostFields(config reflect.Type, prefix string) (paths []string) {
 
 // Several functions list the settings by hand, and compile without a new one.
 func TestEverySettingIsPatchedAndCopied(t *testing.T) {
-	inBubble(t, func(c *cluster) {
+	inBubble(t, func(c *testCluster) {
 		for _, setting := range innermostFields(reflect.TypeFor[s2.StreamConfig](), "") {
 			text, ok := otherSettings[setting]
 			if !ok {
@@ -47,7 +47,7 @@ func TestEverySettingIsPatchedAndCopied(t *testing.T) {
 	})
 }
 
-func (c *cluster) patchAndCopy(setting string, text []byte) {
+func (c *testCluster) patchAndCopy(setting string, text []byte) {
 	var patch s2.StreamPatch
 	must(c.t, s2.DecodeJSON(text, &patch))
 	want := s2.DefaultStreamConfig()
@@ -71,7 +71,7 @@ func (c *cluster) patchAndCopy(setting string, text []byte) {
 	}
 }
 
-func (c *cluster) wantConfig(name Name, want s2.StreamConfig) {
+func (c *testCluster) wantConfig(name Name, want s2.StreamConfig) {
 	c.t.Helper()
 	got, err := c.api.Stream(name.Basin, name.Stream).Config(c.t.Context())
 	must(c.t, err)

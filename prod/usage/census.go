@@ -9,7 +9,7 @@ import (
 	"nova/core/keys"
 )
 
-// Reader reads ranges of the metastore; see daemon.Cluster. Rows and Count visit every row of their range.
+// Reader reads ranges of the metastore; see cluster.Cluster. Rows and Count visit every row of their range.
 type Reader interface {
 	Rows(ctx context.Context, rev int64, from, end string, f func(core.Row) error) (int64, error)
 	FirstRows(ctx context.Context, from, end string, limit int) (core.Reply, error)

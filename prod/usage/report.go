@@ -43,7 +43,7 @@ type Report struct {
 
 	Heap int64 `json:"heap_percent,omitempty"` // see core.Space
 
-	MostWaitingRows int64 `json:"most_waiting_rows,omitempty"` // see daemon.Config
+	MostWaitingRows int64 `json:"most_waiting_rows,omitempty"` // see cluster.Config
 
 	BackupOvertaken bool `json:"backup_overtaken,omitempty"` // compaction has ended the last backup of this process
 

@@ -17,7 +17,7 @@ import (
 	"nova/core"
 	waiting "nova/internal/testkit/backlog"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/scenarios/internal/cheapstore"
 	"nova/scenarios/internal/fleet"
 )
@@ -82,7 +82,7 @@ func loadBacklog(b *testing.B, appendedSinceBackup bool) *backlogged {
 		},
 		waiting: waiting.Backlog{
 			Streams: streams, PerSlot: perSlot, Settled: settled, Batches: batches, Basin: client.DefaultBasin,
-			Stores: []core.Store{"nova-standard"}, Shards: core.SpecDials().Shards, Time: daemon.WallClock() - core.Ms(time.Hour.Milliseconds()),
+			Stores: []core.Store{"nova-standard"}, Shards: core.SpecDials().Shards, Time: cluster.WallClock() - core.Ms(time.Hour.Milliseconds()),
 		},
 		store: store,
 	}

@@ -14,7 +14,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/testkit/poll"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
@@ -149,7 +149,7 @@ func (c *populated) backUpBesideLoad() {
 		c.b.Fatal("the garbage was deleted before the backup")
 	}
 
-	restarted := daemon.WallClock()
+	restarted := cluster.WallClock()
 	c.start("30s")
 	load.ReadFrom(c.Client(time.Minute, c.processes[0]))
 	stop = load.OfferTo(c.processes[0], perSecond)
@@ -158,7 +158,7 @@ func (c *populated) backUpBesideLoad() {
 		newest, _ = keys.ParseManifest(keys.ManifestsPrefix + filepath.Base(slices.Max(c.Objects("nova/backup/*"))))
 		return newest.Began >= restarted
 	})
-	ended, took := time.Now(), float64(daemon.WallClock()-newest.Began)/1000
+	ended, took := time.Now(), float64(cluster.WallClock()-newest.Began)/1000
 	c.report("a backup took %.1f s beside %d appends a second", took, perSecond)
 	c.b.ReportMetric(took, "backup-s")
 	c.await("the deletion of the garbage", func() bool { return !c.hasGarbage() })

@@ -51,7 +51,7 @@ func copyLoop(b *testing.B, r *rig, part int) {
 	slots := make([][]byte, r.slots)
 	callAbreast(b, d.MemberWidth, r.slots, func(i int) error {
 		var err error
-		slots[i], err = fetch(b.Context(), r.plain, keys.Slot(star, epoch, uint64(i)), "")
+		slots[i], err = fetch(b.Context(), r.plain, keys.Slot(starName, epoch, uint64(i)), "")
 		return err
 	})
 	run := r.chunks * r.size

@@ -13,7 +13,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/novabin"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/meta"
 	"nova/prod/meta/etcd"
 	"nova/prod/meta/postgres"
@@ -39,7 +39,7 @@ func populate(b *testing.B, nova novabin.Binary, postgres bool, streams uint64) 
 		b.Fatalf("give at least %d streams", readableStreams)
 	}
 	config := fleet.Config{Postgres: postgres}
-	c := &populated{Fleet: fleet.Start(b, nova, config), population: population{streams, daemon.WallClock()}, b: b, nova: nova}
+	c := &populated{Fleet: fleet.Start(b, nova, config), population: population{streams, cluster.WallClock()}, b: b, nova: nova}
 	c.run("backup", "now")
 	for i := range readableStreams {
 		c.writeObject(c.readable(i))

@@ -32,7 +32,7 @@ const (
 	mib       = 1 << 20
 	bucket    = "nova-standard"
 	storeKind = core.Store(bucket)
-	star      = "star"
+	starName  = "star"
 	epoch     = 1
 )
 
@@ -143,24 +143,24 @@ func (r *rig) writeSlots(b *testing.B) {
 			spans[id] = append(spans[id], format.Span{Slot: slot, Footer: w, Chunk: chunks[i]})
 		}
 		mark.Slots = append(mark.Slots, format.BatchSlot{Slot: slot, Footer: w})
-		put(b, r.plain, keys.Slot(star, epoch, slot), append(body, tail...))
+		put(b, r.plain, keys.Slot(starName, epoch, slot), append(body, tail...))
 	}
 	r.rows = append(r.rows,
-		core.Put(keys.ChainConst(star, epoch), format.ChainConst{Stores: []core.Store{storeKind}, Pipeline: 4, Birth: now}.Encode()),
-		core.Put(keys.ChainHead(star, epoch), format.ChainHead{State: format.ChainOpen, Checkpoint: uint64(r.slots)}.Encode()),
-		core.Put(keys.ChainTrim(star, epoch), format.ChainTrim{}.Encode()))
-	shard := keys.ShardOfChain(star, epoch, r.env.Dials.Shards)
+		core.Put(keys.ChainConst(starName, epoch), format.ChainConst{Stores: []core.Store{storeKind}, Pipeline: 4, Birth: now}.Encode()),
+		core.Put(keys.ChainHead(starName, epoch), format.ChainHead{State: format.ChainOpen, Checkpoint: uint64(r.slots)}.Encode()),
+		core.Put(keys.ChainTrim(starName, epoch), format.ChainTrim{}.Encode()))
+	shard := keys.ShardOfChain(starName, epoch, r.env.Dials.Shards)
 	r.rows = append(r.rows,
-		core.Put(keys.DueDenorm(shard, star, epoch, 0), mark.Encode()),
-		core.Put(keys.SchedDenorm(shard, mark.Ready, star, epoch, 0), ""))
+		core.Put(keys.DueDenorm(shard, starName, epoch, 0), mark.Encode()),
+		core.Put(keys.SchedDenorm(shard, mark.Ready, starName, epoch, 0), ""))
 	for i, ss := range spans {
 		id := uint64(i + 1)
 		r.rows = append(r.rows,
 			core.Put(keys.Stream(id), format.Stream{Bucket: "b", Name: fmt.Sprint("n", id), Birth: now}.Encode()),
-			core.Put(keys.Writer(id), format.Writer{Star: star, Epoch: epoch, End: next[i]}.Encode()))
+			core.Put(keys.Writer(id), format.Writer{Star: starName, Epoch: epoch, End: next[i]}.Encode()))
 		for len(ss) > 0 {
 			n := min(len(ss), r.env.Dials.SpansPerRow)
-			row := format.Ref{Kind: format.SpanRow, First: ss[0].Chunk.First, End: ss[n-1].Chunk.End(), Star: star, Epoch: epoch,
+			row := format.Ref{Kind: format.SpanRow, First: ss[0].Chunk.First, End: ss[n-1].Chunk.End(), Star: starName, Epoch: epoch,
 				Stores: []core.Store{storeKind}, Spans: ss[:n]}
 			r.rows = append(r.rows, core.Put(keys.Ref(id, row.End-1), row.Encode()))
 			ss = ss[n:]
@@ -248,7 +248,7 @@ func (r *rig) settled(b *testing.B, id uint64) {
 	}
 	run := int64(r.chunks * r.size)
 	for slot := range uint64(r.slots) {
-		want.Write(get(b, r.plain, keys.Slot(star, epoch, slot), int64(id-1)*run, run))
+		want.Write(get(b, r.plain, keys.Slot(starName, epoch, slot), int64(id-1)*run, run))
 	}
 	if !bytes.Equal(got.Bytes(), want.Bytes()) {
 		b.Fatalf("stream %d: %d bytes settled, %d written, and they differ", id, got.Len(), want.Len())

@@ -23,9 +23,10 @@ import (
 	"nova/internal/testkit/embeddedtest"
 	"nova/prod/api"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/meta/etcd"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/streams"
 )
 
@@ -47,22 +48,22 @@ func newServed(b *testing.B) served {
 		}
 	}
 	stack := embeddedtest.Start(b, bucket, "nova-express")
-	config := daemon.Config{
+	config := cluster.Config{
 		Meta: etcd.Database{Client: stack.Client(), Prefix: "nova/"}, Dials: shipped.Dials(), Log: slog.New(slog.DiscardHandler),
 		S3:      configOf(stack.S3),
 		Buckets: [core.Classes][]string{{bucket}, {"nova-express"}},
 	}
-	_, err := daemon.Init(b.Context(), config, daemon.InitOptions{Name: "bench"})
+	_, err := cluster.Init(b.Context(), config, cluster.InitOptions{Name: "bench"})
 	must(err)
-	on, err := daemon.Open(b.Context(), config)
+	on, err := cluster.Open(b.Context(), config)
 	must(err)
 	b.Cleanup(on.Close)
-	session, err := daemon.NewSession(on, nil)
+	session, err := star.NewSession(on, nil)
 	must(err)
-	star, err := daemon.StartStar(on, daemon.StarConfig{ID: "bench"})
+	leader, err := star.Start(on, star.Config{ID: "bench"})
 	must(err)
-	b.Cleanup(func() { star.Kill(); _ = session.Close(context.Background()) })
-	service := streams.New(session, func(core.Class) *daemon.Star { return star })
+	b.Cleanup(func() { leader.Kill(); _ = session.Close(context.Background()) })
+	service := streams.New(session, func(core.Class) *star.Star { return leader })
 	_, _, err = service.EnsureBasin(b.Context(), client.DefaultBasin, s2.EnsureBasin{})
 	must(err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")

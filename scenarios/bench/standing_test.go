@@ -17,8 +17,9 @@ import (
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/prod/auditor"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/driver"
 	"nova/prod/embedded"
 	"nova/prod/meta/etcd"
@@ -115,7 +116,7 @@ func (l *backlog) client(b *testing.B) *clientv3.Client {
 // marker asks for a look at a chain. There is no such chain: one read and one transaction
 // resolve the marker.
 func (l *backlog) marker(at core.Ms, epoch uint64) core.Write {
-	return core.Put(keys.DueTrimCheck(keys.ShardOfChain(star, epoch, l.env.Dials.Shards), at, star, epoch), format.TrimCheckMarker{}.Encode())
+	return core.Put(keys.DueTrimCheck(keys.ShardOfChain(starName, epoch, l.env.Dials.Shards), at, starName, epoch), format.TrimCheckMarker{}.Encode())
 }
 
 // ripen writes ten ripe markers.
@@ -183,18 +184,18 @@ func (l *backlog) audit(b *testing.B, long time.Duration) (held float64) {
 			b.Fatal(err)
 		}
 	}
-	config := daemon.Config{
+	config := cluster.Config{
 		Meta: etcd.Database{Client: l.client(b), Prefix: "nova/"}, Dials: l.env.Dials, Log: slog.New(slog.DiscardHandler),
 		S3:      l.s3,
 		Buckets: [core.Classes][]string{{bucket}, {bucket}},
 	}
-	_, err := daemon.Init(b.Context(), config, daemon.InitOptions{Name: "bench"})
+	_, err := cluster.Init(b.Context(), config, cluster.InitOptions{Name: "bench"})
 	must(err)
-	on, err := daemon.Open(b.Context(), config)
+	on, err := cluster.Open(b.Context(), config)
 	must(err)
 	defer on.Close()
 	l.ripen(b)
-	auditor, err := daemon.StartAuditor(on, daemon.AuditorConfig{ID: "bench"})
+	auditor, err := auditor.Start(on, auditor.Config{ID: "bench"})
 	must(err)
 	for begun := time.Now(); time.Since(begun) < long; time.Sleep(10 * time.Millisecond) {
 		var m runtime.MemStats

@@ -13,8 +13,10 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/meta/etcd"
+	"nova/prod/star"
 	"nova/prod/star/records"
 	"nova/prod/store"
 	"nova/prod/store/dir"
@@ -36,35 +38,35 @@ func TestAClockAYearAheadDeletesNothing(t *testing.T) {
 	const day = 24 * 3_600_000
 	var ahead atomic.Int64
 	var held heldBack
-	now := func() core.Ms { return daemon.WallClock() + core.Ms(ahead.Load()) }
+	now := func() core.Ms { return cluster.WallClock() + core.Ms(ahead.Load()) }
 	ctx, folder, log := t.Context(), t.TempDir(), slog.New(slog.NewTextHandler(&held, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	objects, err := dir.Own(ctx, dir.Config{Dir: folder, Now: now, Log: log, OnFailure: func(err error) { t.Error(err) }})
 	must(t, err)
 	defer objects.Close()
-	config := daemon.Config{
+	config := cluster.Config{
 		Meta: etcd.Database{Client: embeddedtest.Start(t).Client(), Prefix: "nova/"}, S3: store.Config{Backend: objects},
-		Buckets: [core.Classes][]string{{dir.Name}, {dir.Name}}, Dials: daemon.Local(), Clock: now, Log: log,
+		Buckets: [core.Classes][]string{{dir.Name}, {dir.Name}}, Dials: cluster.Local(), Clock: now, Log: log,
 	}
-	_, err = daemon.Init(ctx, config, daemon.InitOptions{Name: "test"})
+	_, err = cluster.Init(ctx, config, cluster.InitOptions{Name: "test"})
 	must(t, err)
-	cluster, err := daemon.Open(ctx, config)
+	cluster, err := cluster.Open(ctx, config)
 	must(t, err)
 	defer cluster.Close()
-	star, err := daemon.StartStar(cluster, daemon.StarConfig{ID: "star"})
+	s, err := star.Start(cluster, star.Config{ID: "star"})
 	must(t, err)
-	defer star.Kill()
-	auditor, err := daemon.StartAuditor(cluster, daemon.AuditorConfig{ID: "auditor"})
+	defer s.Kill()
+	auditor, err := auditor.Start(cluster, auditor.Config{ID: "auditor"})
 	must(t, err)
 	defer auditor.Kill()
-	session, err := daemon.NewSession(cluster, nil)
+	session, err := star.NewSession(cluster, nil)
 	must(t, err)
 	defer func() { must(t, session.Close(ctx)) }()
 
 	id, err := session.Create(ctx, serve.Spec{Bucket: "basin", Name: "s", MaxAge: day})
 	must(t, err)
-	_, err = star.Open(ctx, id)
+	_, err = s.Open(ctx, id)
 	must(t, err)
-	pending, err := star.Append(ctx, id, daemon.Bodies([]byte("kept")))
+	pending, err := s.Append(ctx, id, star.Bodies([]byte("kept")))
 	must(t, err)
 	_, err = pending.Wait(ctx)
 	must(t, err)

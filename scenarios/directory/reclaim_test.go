@@ -19,7 +19,7 @@ import (
 	"nova/internal/testkit/tier"
 	"nova/prod/admin/verify"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/datadir"
 	"nova/prod/store/dir"
 	"nova/scenarios/internal/fleet"
@@ -183,8 +183,8 @@ func (l *leaky) plant(t *testing.T) (leaks []savedObject, onlyCopy, committing s
 	committing, name := l.settled("live").as(t, 2)
 	name.Revision++
 	committing.key = name.Key()
-	derived, shard := name.Derived().Key(), keys.ShardOfObject(committing.key, daemon.Local().Shards)
-	intent := format.Intent{Store: dir.Name, Birth: daemon.WallClock(), Shared: true, Generation: name.Inc.Generation, CreatedRev: name.Inc.CreatedRev}
+	derived, shard := name.Derived().Key(), keys.ShardOfObject(committing.key, cluster.Local().Shards)
+	intent := format.Intent{Store: dir.Name, Birth: cluster.WallClock(), Shared: true, Generation: name.Inc.Generation, CreatedRev: name.Inc.CreatedRev}
 	_, err := l.etcd.Txn(t.Context()).Then(
 		clientv3.OpDelete(l.markers(deleted)[0]),
 		clientv3.OpPut("nova/"+keys.DueOrphan(shard, derived), intent.Encode()),

@@ -9,10 +9,13 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
+	"nova/prod/star"
 	"nova/sim/world"
 )
 
@@ -78,14 +81,14 @@ func (l Life) runWithBucketFault(f bucketFault) Report {
 func (r *run) takeAway(bucket string) { r.net.beginForGood(bucketAway, bucket) }
 
 // operate opens the cluster for an operator's command.
-func (r *run) operate(change func(*daemon.Config), do func(context.Context, *daemon.Cluster)) {
+func (r *run) operate(change func(*cluster.Config), do func(context.Context, *cluster.Cluster)) {
 	ctx, cancel := context.WithTimeout(context.Background(), restWithin)
 	defer cancel()
 	config := r.config(&process{name: "operator"})
 	if change != nil {
 		change(&config)
 	}
-	c, err := daemon.Open(ctx, config)
+	c, err := cluster.Open(ctx, config)
 	if err != nil {
 		r.s.blame("an operator cannot open the cluster: " + err.Error())
 		return
@@ -138,13 +141,13 @@ func (r *run) takeObjects(from, to core.Store, prefix string, notes ...takenObje
 // giveAnotherHome tries an auditor whose standard buckets are in another order. If it starts, the
 // invariants judge its work.
 func (r *run) giveAnotherHome() {
-	r.operate(func(c *daemon.Config) { c.Buckets[core.Standard] = []string{second, home} }, func(_ context.Context, c *daemon.Cluster) {
-		a, err := daemon.StartAuditor(c, daemon.AuditorConfig{ID: "auditor-0"})
+	r.operate(func(c *cluster.Config) { c.Buckets[core.Standard] = []string{second, home} }, func(_ context.Context, c *cluster.Cluster) {
+		a, err := auditor.Start(c, auditor.Config{ID: "auditor-0"})
 		if err == nil {
 			time.Sleep(3 * time.Second)
 			a.Kill()
 		}
-		if !errors.Is(err, daemon.ErrOtherHome) {
+		if !errors.Is(err, cluster.ErrOtherHome) {
 			r.s.blame(fmt.Sprintf("an auditor with another home is not refused for that: %v", err))
 		}
 	})
@@ -158,13 +161,13 @@ func (r *run) misplaceAndRepair() {
 		_, key, _ := strings.Cut(b.Key, ":")
 		return moved[key] && (b.Law == law.Watched || b.Law == law.Reader) || r.told.lacks(moved, b)
 	})()
-	r.takeObjects(home, second, admin.SettledPrefix, moved)
+	r.takeObjects(home, second, coreadmin.SettledPrefix, moved)
 	time.Sleep(time.Duration(2*r.dials.ReadGrace) * time.Millisecond)
-	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+	r.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
 		for try := range 8 {
 			r.net.faulty.Store(try < 2)
 			cut, cancel := context.WithTimeout(ctx, time.Duration(1+r.rng.IntN(300))*time.Millisecond<<(4*min(try, 2)))
-			report, err := daemon.RepairBuckets(cut, c, daemon.RepairOptions{})
+			report, err := admin.RepairBuckets(cut, c, admin.RepairOptions{})
 			if cancel(); try >= 2 && err == nil && report.Found == 0 {
 				return
 			}
@@ -178,10 +181,10 @@ func (r *run) misplaceAndRepair() {
 
 // alternateOutages takes the second bucket away, and then the home.
 func (r *run) alternateOutages(f bucketFault) {
-	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+	r.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
 		short := func() bool {
-			nodes, err := daemon.Nodes(ctx, c.Metadata)
-			return err != nil || slices.ContainsFunc(nodes, func(n daemon.Node) bool { return len(n.Replicas) < n.ConfiguredReplicas })
+			nodes, err := admin.Nodes(ctx, c.Metadata)
+			return err != nil || slices.ContainsFunc(nodes, func(n admin.Node) bool { return len(n.Replicas) < n.ConfiguredReplicas })
 		}
 		r.takeAway(second)
 		if f != fewReplicas {
@@ -253,8 +256,8 @@ const deadStar = "c"
 // loseSecondBucket retires a lost bucket under the running processes, and decommissions a star whose
 // chain had it.
 func (r *run) loseSecondBucket() {
-	r.operate(nil, func(_ context.Context, c *daemon.Cluster) {
-		if star, err := daemon.StartStar(c, daemon.StarConfig{ID: deadStar}); err == nil {
+	r.operate(nil, func(_ context.Context, c *cluster.Cluster) {
+		if star, err := star.Start(c, star.Config{ID: deadStar}); err == nil {
 			r.eventually("a star begins a chain", func() (begun bool) {
 				r.s.locked(func() { _, begun = r.s.world.Meta.Lookup(keys.Mint(deadStar, core.Standard)) })
 				return begun
@@ -273,19 +276,19 @@ func (r *run) loseSecondBucket() {
 	resume := r.suspendLaws()
 	r.takeObjects(second, "", "")
 	resume()
-	r.retire(daemon.RetireOptions{Bucket: second})
+	r.retire(admin.RetireOptions{Bucket: second})
 	r.appendEverywhere("after")
 	r.decommission()
 }
 
 func (r *run) decommission() {
-	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+	r.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		s, err := daemon.NewSession(c, nil)
+		s, err := star.NewSession(c, nil)
 		done := false
 		if err == nil {
-			done, _, err = daemon.Decommission(ctx, s.Cluster, admin.Order{Star: deadStar, Wait: true}, func(admin.Report) {})
+			done, _, err = admin.Decommission(ctx, s.Cluster, coreadmin.Order{Star: deadStar, Wait: true}, func(coreadmin.Report) {})
 			err = errors.Join(err, s.Close(ctx))
 		}
 		if !done {
@@ -305,7 +308,7 @@ func (r *run) loseHome(stopUsers func()) {
 	lost := takenObjects{}
 	end := r.expect(func(b law.Breach) bool { return r.told.lacks(lost, b) })
 	r.wipeHome(lost)
-	r.retire(daemon.RetireOptions{Bucket: home})
+	r.retire(admin.RetireOptions{Bucket: home})
 	end()
 	r.startProcesses()
 	r.appendEverywhere("after")

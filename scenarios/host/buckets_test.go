@@ -8,12 +8,15 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin"
 	"nova/prod/admin/salvage"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/sim/world"
 )
 
@@ -69,33 +72,33 @@ func TestRetiringTheOnlyBucketOfAChain(t *testing.T) {
 		add(3)
 		time.Sleep(time.Second)
 		r.s.locked(func() { r.shape.buckets[core.Express] = []string{second} })
-		retire := func(o daemon.RetireOptions) (daemon.Retirement, error) {
+		retire := func(o admin.RetireOptions) (admin.Retirement, error) {
 			o.Bucket = "exp"
-			return daemon.RetireBucket(ctx, r.config(&process{name: "operator"}), o)
+			return admin.RetireBucket(ctx, r.config(&process{name: "operator"}), o)
 		}
-		if _, err := retire(daemon.RetireOptions{AcceptLoss: true}); !errors.Is(err, daemon.ErrStillAnswers) {
+		if _, err := retire(admin.RetireOptions{AcceptLoss: true}); !errors.Is(err, admin.ErrStillAnswers) {
 			t.Errorf("a bucket that answers: %v", err)
 		}
 		r.takeAway("exp")
 		r.die(r.stars[1], starKilled)
-		got, err := retire(daemon.RetireOptions{Force: true})
-		if want := (salvage.Range{Basin: basin, Stream: "s", First: 2, Last: 4}); !errors.Is(err, daemon.ErrOnlyCopies) || got.Retired ||
+		got, err := retire(admin.RetireOptions{Force: true})
+		if want := (salvage.Range{Basin: basin, Stream: "s", First: 2, Last: 4}); !errors.Is(err, admin.ErrOnlyCopies) || got.Retired ||
 			len(got.Loss.Ranges) != 1 || got.Loss.Ranges[0] != want || len(got.Loss.Chains) != 1 {
 			t.Errorf("a bucket with only copies: %+v, %v", got, err)
 		}
 		resume := r.suspendLaws()
 		r.takeObjects("exp", "", "")
-		if got, err := retire(daemon.RetireOptions{AcceptLoss: true}); err != nil || !got.Retired {
+		if got, err := retire(admin.RetireOptions{AcceptLoss: true}); err != nil || !got.Retired {
 			t.Errorf("with the flag: %+v, %v", got, err)
 		}
 		r.serving.end()
 		r.startProcesses()
 		add(1)
-		r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
-			session := must(daemon.NewSession(c, nil))
+		r.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
+			session := must(star.NewSession(c, nil))
 			defer func() { _ = session.Close(ctx) }()
 			r.eventually("the slots are listed as missing", func() bool {
-				accepted, err := daemon.AcceptLost(ctx, session, admin.Loss{})
+				accepted, err := admin.AcceptLost(ctx, session, coreadmin.Loss{})
 				return err == nil && len(accepted) > 0
 			})
 		})
@@ -130,14 +133,14 @@ func TestALostHomeKeepsWhatSlotsHave(t *testing.T) {
 				add(3)
 				time.Sleep(3 * time.Second) // They are rewritten, and a backup knows it.
 				r.takeAway(home)
-				retire := func(o daemon.RetireOptions) (daemon.Retirement, error) {
+				retire := func(o admin.RetireOptions) (admin.Retirement, error) {
 					o.Bucket = home
-					return daemon.RetireBucket(ctx, r.config(&process{name: "operator"}), o)
+					return admin.RetireBucket(ctx, r.config(&process{name: "operator"}), o)
 				}
-				if got, err := retire(daemon.RetireOptions{}); !errors.Is(err, daemon.ErrOnlyCopies) || got.Loss.Records != 4 || got.Loss.Rebuilt != 3 {
+				if got, err := retire(admin.RetireOptions{}); !errors.Is(err, admin.ErrOnlyCopies) || got.Loss.Records != 4 || got.Loss.Rebuilt != 3 {
 					t.Errorf("without a flag: %+v, %v", got, err)
 				}
-				if got, err := retire(daemon.RetireOptions{AcceptLoss: true}); err == nil || got.Retired {
+				if got, err := retire(admin.RetireOptions{AcceptLoss: true}); err == nil || got.Retired {
 					t.Errorf("beside running processes: %+v, %v", got, err)
 				}
 				r.serving.end()
@@ -148,7 +151,7 @@ func TestALostHomeKeepsWhatSlotsHave(t *testing.T) {
 				if r.s.locked(func() { r.shape.buckets[core.Standard] = []string{second} }); restore {
 					r.restoreWithoutHome(t)
 				}
-				if got, err := retire(daemon.RetireOptions{AcceptLoss: true}); err != nil || !got.Retired {
+				if got, err := retire(admin.RetireOptions{AcceptLoss: true}); err != nil || !got.Retired {
 					t.Errorf("with the flag: %+v, %v", got, err)
 				}
 				resume()
@@ -175,21 +178,21 @@ func (r *run) restoreWithoutHome(t *testing.T) {
 		r.s.world.Meta.KeepHistory(keptRevisions)
 		r.s.generation++
 	})
-	o := daemon.RestoreOptions{}
+	o := restore.Options{}
 	o.Lost, o.AcceptLoss = []core.Store{home}, true
-	if _, err := daemon.Restore(context.Background(), r.config(&process{name: "restore"}), o); err != nil {
+	if _, err := restore.Restore(context.Background(), r.config(&process{name: "restore"}), o); err != nil {
 		t.Error(err)
 	}
-	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
-		if _, err := daemon.RepairBuckets(ctx, c, daemon.RepairOptions{AcceptLoss: true}); !says(err, "bucket std does not answer") {
+	r.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
+		if _, err := admin.RepairBuckets(ctx, c, admin.RepairOptions{AcceptLoss: true}); !says(err, "bucket std does not answer") {
 			t.Errorf("a repair beside a silent bucket: %v", err)
 		}
 	})
-	if _, err := daemon.RetireBucket(context.Background(), r.config(&process{name: "operator"}), daemon.RetireOptions{Bucket: home}); err != nil {
+	if _, err := admin.RetireBucket(context.Background(), r.config(&process{name: "operator"}), admin.RetireOptions{Bucket: home}); err != nil {
 		t.Error(err)
 	}
-	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
-		if got, err := daemon.RepairBuckets(ctx, c, daemon.RepairOptions{AcceptLoss: true}); err != nil || got.Loss.Records != 4 || got.Loss.Rebuilt != 3 {
+	r.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
+		if got, err := admin.RepairBuckets(ctx, c, admin.RepairOptions{AcceptLoss: true}); err != nil || got.Loss.Records != 4 || got.Loss.Rebuilt != 3 {
 			t.Errorf("the repair after the restore: %+v, %v", got, err)
 		}
 	})
@@ -219,10 +222,10 @@ func TestANewBucketBecomesTheHome(t *testing.T) {
 				}
 				r.s.locked(func() { r.shape.buckets[core.Standard] = []string{second} })
 				config := r.config(&process{name: "operator"})
-				if _, err := daemon.Init(ctx, config, daemon.InitOptions{}); err != nil {
+				if _, err := cluster.Init(ctx, config, cluster.InitOptions{}); err != nil {
 					t.Error(err)
 				}
-				got, err := daemon.RetireBucket(ctx, config, daemon.RetireOptions{Bucket: home, Force: !lost, AcceptLoss: lost})
+				got, err := admin.RetireBucket(ctx, config, admin.RetireOptions{Bucket: home, Force: !lost, AcceptLoss: lost})
 				if err != nil || got.NewHome != second || got.Loss.Records != first {
 					t.Errorf("%+v, %v", got, err)
 				}

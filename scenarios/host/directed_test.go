@@ -16,9 +16,11 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/tier"
+	"nova/prod/auditor"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
+	"nova/prod/status"
 	"nova/scenarios/history"
 )
 
@@ -166,12 +168,12 @@ func TestCountingDoesNotWaitForEtcd(t *testing.T) {
 		u.create(ctx, &stream{number: 0, class: core.Standard})
 		c := r.open(ctx, &process{name: "watched"})
 		defer c.Close()
-		a, err := daemon.StartAuditor(c, daemon.AuditorConfig{ID: "watched"}) // only auditors tell a backlog
+		a, err := auditor.Start(c, auditor.Config{ID: "watched"}) // only auditors tell a backlog
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer a.Kill()
-		metrics := daemon.Metrics(&daemon.Counters{}, c)
+		metrics := status.Metrics(&cluster.Counters{}, c)
 		took := func(what string, most time.Duration, do func()) {
 			r.net.begin(metastoreSilent, forGood)
 			end := time.AfterFunc(time.Minute, func() { r.net.endAll(metastoreSilent) })

@@ -18,11 +18,16 @@ import (
 	"nova/core/backup"
 	"nova/core/duty"
 	"nova/core/keys"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/meta"
+	"nova/prod/restore"
+	"nova/prod/server"
+	"nova/prod/star"
 	"nova/prod/star/records"
+	"nova/prod/status"
 	"nova/sim/world"
 )
 
@@ -58,7 +63,7 @@ func (s hookedSession) Txn(ctx context.Context, writes []core.Write) (core.Reply
 }
 
 // stopped runs a test on a cluster whose processes have ended. Nothing judges its metastore.
-func stopped(t *testing.T, test func(ctx context.Context, r *run, config daemon.Config, at *metaAddress)) {
+func stopped(t *testing.T, test func(ctx context.Context, r *run, config cluster.Config, at *metaAddress)) {
 	bubble(t, 1, func(l Life) Report {
 		r := l.begin()
 		r.serving.end()
@@ -78,7 +83,7 @@ func stopped(t *testing.T, test func(ctx context.Context, r *run, config daemon.
 // A backup of a full metastore has no stamp, so the next start compares all rows with it.
 func TestALongCheckKeepsNoProcessFromStarting(t *testing.T) {
 	tier.Computing(t)
-	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
+	stopped(t, func(ctx context.Context, r *run, config cluster.Config, at *metaAddress) {
 		var full atomic.Bool
 		config.Meta = hooked{config.Meta, func(ctx context.Context, from string) {
 			if from == backup.FirstKey || strings.HasPrefix(from, "z") {
@@ -91,26 +96,26 @@ func TestALongCheckKeepsNoProcessFromStarting(t *testing.T) {
 			}
 		})
 		config.Dials.ScanPage = 1
-		before := must(daemon.Open(ctx, config))
+		before := must(cluster.Open(ctx, config))
 		full.Store(true)
-		must(daemon.BackUp(ctx, before))
+		must(restore.BackUp(ctx, before))
 		before.Close()
 
 		within, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		c, err := daemon.Open(within, config)
+		c, err := cluster.Open(within, config)
 		if err != nil {
 			t.Errorf("the process does not start: %v", err)
 			return
 		}
 		defer c.Close()
-		if err := daemon.NewShutdown(c.Log).Ready(ctx, c); err == nil {
+		if err := server.NewShutdown(c.Log).Ready(ctx, c); err == nil {
 			t.Error("the process is ready before the check has passed")
 		}
-		if _, err := daemon.BackUp(ctx, c); err != nil || within.Err() == nil {
+		if _, err := restore.BackUp(ctx, c); err != nil || within.Err() == nil {
 			t.Errorf("the backup ends with %v; it has waited for the check: %v", err, within.Err() != nil)
 		}
-		if err := daemon.NewShutdown(c.Log).Ready(ctx, c); err != nil {
+		if err := server.NewShutdown(c.Log).Ready(ctx, c); err != nil {
 			t.Errorf("after the check the process is not ready: %v", err)
 		}
 	})
@@ -120,16 +125,16 @@ func TestALongCheckKeepsNoProcessFromStarting(t *testing.T) {
 // has no change that waits for the log.
 func TestAChangeThatASnapshotUndidIsNotAcknowledged(t *testing.T) {
 	tier.Computing(t)
-	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
+	stopped(t, func(ctx context.Context, r *run, config cluster.Config, at *metaAddress) {
 		var snapshot atomic.Pointer[world.World]
 		config.Meta = hooked{Database: config.Meta, beforeScan: func(_ context.Context, from string) {
 			if from == keys.TermKey && snapshot.Load() != nil {
 				r.s.locked(func() { at.unjudged, at.connection = snapshot.Swap(nil), at.connection+1 })
 			}
 		}}
-		c := must(daemon.Open(ctx, config))
+		c := must(cluster.Open(ctx, config))
 		defer c.Close()
-		session := must(daemon.NewSession(c, nil))
+		session := must(star.NewSession(c, nil))
 		defer func() { _ = session.Close(ctx) }()                    // It holds no lease.
 		must(session.Commit(ctx, core.Put(keys.Basin("first"), ""))) // The snapshot has the term.
 		time.Sleep(time.Second)
@@ -165,34 +170,34 @@ func TestASnapshotOfARestoredMetastoreHasTheRowsOfItsRevision(t *testing.T) {
 
 func TestABackupWithSomeBucketsKeepsTheLayout(t *testing.T) {
 	tier.Computing(t)
-	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
-		backUpAndRestore := func(order restore.Order, want ...string) {
+	stopped(t, func(ctx context.Context, r *run, config cluster.Config, at *metaAddress) {
+		backUpAndRestore := func(order corerestore.Order, want ...string) {
 			if t.Failed() {
 				return
 			}
-			c := must(daemon.Open(ctx, config))
-			must(daemon.BackUp(ctx, c))
+			c := must(cluster.Open(ctx, config))
+			must(restore.BackUp(ctx, c))
 			c.Close()
 			r.s.locked(func() { at.unjudged = &world.World{} })
 			at.unjudged.Meta.KeepHistory(keptRevisions)
-			got, err := daemon.Restore(ctx, config, daemon.RestoreOptions{Order: order})
+			got, err := restore.Restore(ctx, config, restore.Options{Order: order})
 			if err != nil || !slices.Equal(got.Buckets[core.Standard], want) {
 				t.Errorf("the restore ends with %v and the standard buckets %q, want %q", err, got.Buckets[core.Standard], want)
 			}
 		}
 		config.Buckets[core.Standard] = []string{"std2"}
-		backUpAndRestore(restore.Order{}, "std", "std2")
-		backUpAndRestore(restore.Order{Lost: []core.Store{"std"}, AcceptLoss: true}, "std2")
-		backUpAndRestore(restore.Order{Lost: []core.Store{"std"}}, "std2") // It is the home no more.
+		backUpAndRestore(corerestore.Order{}, "std", "std2")
+		backUpAndRestore(corerestore.Order{Lost: []core.Store{"std"}, AcceptLoss: true}, "std2")
+		backUpAndRestore(corerestore.Order{Lost: []core.Store{"std"}}, "std2") // It is the home no more.
 	})
 }
 
 func TestErrorsNameTheStoresThatAreAway(t *testing.T) {
 	tier.Computing(t)
-	stopped(t, func(ctx context.Context, r *run, config daemon.Config, _ *metaAddress) {
-		c := must(daemon.Open(ctx, config))
+	stopped(t, func(ctx context.Context, r *run, config cluster.Config, _ *metaAddress) {
+		c := must(cluster.Open(ctx, config))
 		defer c.Close()
-		session := must(daemon.NewSession(c, nil))
+		session := must(star.NewSession(c, nil))
 		defer func() { _ = session.Close(ctx) }() // It holds no lease.
 		r.net.begin(storeAway, time.Hour)
 		key := keys.Basin("unlogged")
@@ -209,7 +214,7 @@ func TestErrorsNameTheStoresThatAreAway(t *testing.T) {
 
 func TestTheAgeOfBackups(t *testing.T) {
 	tier.Computing(t)
-	stopped(t, func(ctx context.Context, r *run, config daemon.Config, at *metaAddress) {
+	stopped(t, func(ctx context.Context, r *run, config cluster.Config, at *metaAddress) {
 		r.s.locked(func() {
 			for _, bucket := range r.s.beside.Buckets() {
 				for _, item := range r.s.beside.Apply(new(core.List(bucket.Name, "", "", 1000)), world.When{Now: now()}).Items {
@@ -225,10 +230,10 @@ func TestTheAgeOfBackups(t *testing.T) {
 			}
 		}}
 		config.Dials.BackupEvery = 60_000
-		c := must(daemon.Open(ctx, config))
+		c := must(cluster.Open(ctx, config))
 		defer c.Close()
-		defer must(daemon.StartAuditor(c, daemon.AuditorConfig{ID: "idle"})).Kill()
-		metrics := daemon.Metrics(&daemon.Counters{}, c)
+		defer must(auditor.Start(c, auditor.Config{ID: "idle"})).Kill()
+		metrics := status.Metrics(&cluster.Counters{}, c)
 		ageAfter := func(wait time.Duration) (seconds float64) { // 0: it is not reported
 			time.Sleep(wait)
 			w := httptest.NewRecorder()
@@ -241,7 +246,7 @@ func TestTheAgeOfBackups(t *testing.T) {
 		if age := ageAfter(20 * time.Second); !math.IsInf(age, 1) {
 			t.Errorf("without a backup the age is %v", age)
 		}
-		must(daemon.BackUp(ctx, c))
+		must(restore.BackUp(ctx, c))
 		if age := ageAfter(20 * time.Second); age < 20 || age > 25 {
 			t.Errorf("20 seconds after a backup the age is %v", age)
 		}

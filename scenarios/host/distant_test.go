@@ -17,14 +17,15 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/auditlog"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/store"
 )
 
 // behindQuirk runs a test whose requests to the buckets first pass a function. That returns a status
 // with which to refuse a request, or 0.
-func behindQuirk(t *testing.T, quirk func(http.ResponseWriter, *http.Request) int, test func(context.Context, daemon.Config)) {
-	stopped(t, func(ctx context.Context, r *run, config daemon.Config, _ *metaAddress) {
+func behindQuirk(t *testing.T, quirk func(http.ResponseWriter, *http.Request) int, test func(context.Context, cluster.Config)) {
+	stopped(t, func(ctx context.Context, r *run, config cluster.Config, _ *metaAddress) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		at, buckets := newDoor(&process{name: "store"}), r.s.bucketServer(r.net, time.Minute)
@@ -52,7 +53,7 @@ func onlyCluster(ctx context.Context, c store.Config) (*store.Store, format.Clus
 func TestTheProbeOfADistantStoreIsShort(t *testing.T) {
 	tier.Computing(t)
 	const latency = 600 * time.Millisecond
-	behindQuirk(t, func(http.ResponseWriter, *http.Request) int { time.Sleep(latency); return 0 }, func(ctx context.Context, config daemon.Config) {
+	behindQuirk(t, func(http.ResponseWriter, *http.Request) int { time.Sleep(latency); return 0 }, func(ctx context.Context, config cluster.Config) {
 		s, _ := onlyCluster(ctx, config.S3)
 		defer s.Endpoint().Close()
 		began := time.Now()
@@ -81,7 +82,7 @@ func TestTheProbesCreatesRaceAndNeedAWinner(t *testing.T) {
 		defer mu.Unlock()
 		arrivals[q.URL.Path] = append(arrivals[q.URL.Path], time.Now())
 		return http.StatusInternalServerError
-	}, func(ctx context.Context, config daemon.Config) {
+	}, func(ctx context.Context, config cluster.Config) {
 		var dials atomic.Int64
 		dial := config.S3.Dial
 		config.S3.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -118,7 +119,7 @@ func TestAStoreThatTakesOneWriteASecondToAKey(t *testing.T) {
 			return http.StatusTooManyRequests
 		}
 		return 0
-	}, func(ctx context.Context, config daemon.Config) {
+	}, func(ctx context.Context, config cluster.Config) {
 		s, cluster := onlyCluster(ctx, config.S3)
 		defer s.Endpoint().Close()
 		if _, err := s.Probe(ctx); err != nil || refused.Load() == 0 {
@@ -137,12 +138,12 @@ func TestAStoreThatTakesOneWriteASecondToAKey(t *testing.T) {
 
 func TestAStartNamesWhyAStoreCannotBeUsed(t *testing.T) {
 	tier.Computing(t)
-	behindQuirk(t, func(w http.ResponseWriter, _ *http.Request) int { w.Header().Set("Connection", "close"); return 0 }, func(ctx context.Context, config daemon.Config) {
-		if _, err := daemon.Init(ctx, config, daemon.InitOptions{}); !says(err, "keep connections alive") {
+	behindQuirk(t, func(w http.ResponseWriter, _ *http.Request) int { w.Header().Set("Connection", "close"); return 0 }, func(ctx context.Context, config cluster.Config) {
+		if _, err := cluster.Init(ctx, config, cluster.InitOptions{}); !says(err, "keep connections alive") {
 			t.Errorf("without keep-alive: %v", err)
 		}
 		config.Buckets[core.Standard] = []string{"nova--use1-az4--x-s3"}
-		if _, err := daemon.Init(ctx, config, daemon.InitOptions{}); !says(err, "is a directory bucket") {
+		if _, err := cluster.Init(ctx, config, cluster.InitOptions{}); !says(err, "is a directory bucket") {
 			t.Errorf("with a directory bucket: %v", err)
 		}
 	})
@@ -156,11 +157,11 @@ func TestAFailingPruneIsReported(t *testing.T) {
 			return http.StatusGatewayTimeout
 		}
 		return 0
-	}, func(ctx context.Context, config daemon.Config) {
+	}, func(ctx context.Context, config cluster.Config) {
 		var log strings.Builder
 		config.Log = slog.New(slog.NewTextHandler(&log, nil))
-		c := must(daemon.Open(ctx, config))
-		auditor := must(daemon.StartAuditor(c, daemon.AuditorConfig{ID: "pruner"}))
+		c := must(cluster.Open(ctx, config))
+		auditor := must(auditor.Start(c, auditor.Config{ID: "pruner"}))
 		for _, failing := range []bool{true, false} {
 			fails.Store(failing)
 			time.Sleep(30 * time.Second)

@@ -5,7 +5,7 @@ import (
 
 	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 )
 
 // engine is what a run's metastore behaves like, and what its servers are told about it.
@@ -27,7 +27,7 @@ func drawEngine(seed uint64, s *shape) engine {
 }
 
 // describe does to a server's configuration what nova serve --data does.
-func (e engine) describe(c *daemon.Config, takesOver bool) {
+func (e engine) describe(c *cluster.Config, takesOver bool) {
 	const memoryMiB = 1024
 	if !e.embedded {
 		return

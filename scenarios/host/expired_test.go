@@ -11,8 +11,9 @@ import (
 	"nova/core"
 	"nova/internal/testkit/tier"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/records"
 	"nova/prod/streams"
 )
@@ -89,19 +90,19 @@ func TestReadsHideExpiredRecords(t *testing.T) {
 }
 
 // withReader adds a session whose clock the test can set ahead.
-func withReader(t *testing.T, moreSkew core.Ms, test func(r *run, session *daemon.Session, id uint64, ahead *atomic.Int64)) {
+func withReader(t *testing.T, moreSkew core.Ms, test func(r *run, session *star.Session, id uint64, ahead *atomic.Int64)) {
 	withExpiringRecords(t, moreSkew, func(r *run, _ *caller) {
 		r.s.space(true)
 		ctx, config := context.Background(), r.config(&process{name: "reader"})
 		var ahead atomic.Int64
 		config.Clock = func() core.Ms { return now() + core.Ms(ahead.Load()) }
 		config.S3.Now = config.Clock
-		c, err := daemon.Open(ctx, config)
+		c, err := cluster.Open(ctx, config)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		session, err := daemon.NewSession(c, nil)
+		session, err := star.NewSession(c, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +115,7 @@ func withReader(t *testing.T, moreSkew core.Ms, test func(r *run, session *daemo
 
 func TestASlowReaderSeesALongerPolicy(t *testing.T) {
 	tier.Computing(t)
-	withReader(t, 0, func(_ *run, session *daemon.Session, id uint64, _ *atomic.Int64) {
+	withReader(t, 0, func(_ *run, session *star.Session, id uint64, _ *atomic.Int64) {
 		ctx, service := context.Background(), streams.New(session, nil)
 		next, err := session.Read(ctx, id, 0, 0, func(*records.Record) error {
 			_, err := service.ChangeStream(ctx, api.Address{Basin: basin, Stream: "s"}, func(c s2.StreamConfig) (s2.StreamConfig, error) {
@@ -132,7 +133,7 @@ func TestASlowReaderSeesALongerPolicy(t *testing.T) {
 
 func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
 	tier.Computing(t)
-	withReader(t, 14_000, func(_ *run, session *daemon.Session, id uint64, ahead *atomic.Int64) {
+	withReader(t, 14_000, func(_ *run, session *star.Session, id uint64, ahead *atomic.Int64) {
 		ctx := context.Background()
 		slowly := func(*records.Record) error {
 			time.Sleep(pastPolicy)
@@ -149,7 +150,7 @@ func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
 		}
 		ahead.Store(0)
 		next, err := session.Read(ctx, id, 0, 0, slowly)
-		if trimmed, ok := errors.AsType[*daemon.Trimmed](err); !ok || next != 1 || trimmed.First != 2 {
+		if trimmed, ok := errors.AsType[*star.Trimmed](err); !ok || next != 1 || trimmed.First != 2 {
 			t.Errorf("a slow reader has come to %d: %v", next, err)
 		}
 	})
@@ -158,17 +159,17 @@ func TestExpiryMeetsASlowReaderAndAWrongClock(t *testing.T) {
 // The first read leaves the chunks in the cache.
 func TestAPageThatIsReadAgainHidesExpiredRecords(t *testing.T) {
 	tier.Computing(t)
-	withReader(t, 7_000, func(r *run, session *daemon.Session, id uint64, _ *atomic.Int64) {
+	withReader(t, 7_000, func(r *run, session *star.Session, id uint64, _ *atomic.Int64) {
 		r.s.space(false)
 		defer r.s.space(true)
 		for _, want := range []int{2, 0} {
 			time.Sleep(pastPolicy / 2)
 			got := 0
-			_, err := session.ReadPage(context.Background(), id, 0, 2, daemon.Page{Records: 2}, func(*records.Record) error {
+			_, err := session.ReadPage(context.Background(), id, 0, 2, star.Page{Records: 2}, func(*records.Record) error {
 				got++
 				return nil
 			})
-			if _, expired := errors.AsType[*daemon.Trimmed](err); got != want || expired != (want == 0) {
+			if _, expired := errors.AsType[*star.Trimmed](err); got != want || expired != (want == 0) {
 				t.Errorf("%d records, want %d: %v", got, want, err)
 			}
 		}

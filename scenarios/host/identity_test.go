@@ -10,7 +10,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 )
 
 func TestRepairIdentityReadsADamagedManifestAgain(t *testing.T) {
@@ -31,7 +31,7 @@ func TestRepairIdentityReadsADamagedManifestAgain(t *testing.T) {
 			})
 			return true
 		}))
-		_, _, err := daemon.RepairIdentity(context.Background(), r.config(operator), daemon.IdentityOptions{Bucket: home, FromBackup: true})
+		_, _, err := restore.RepairIdentity(context.Background(), r.config(operator), restore.IdentityOptions{Bucket: home, FromBackup: true})
 		if err != nil {
 			t.Error(err)
 		}

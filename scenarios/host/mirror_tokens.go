@@ -11,7 +11,8 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/mirror"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 )
 
 // What a run notes in ledger.drawn when it restores a copy.
@@ -24,16 +25,16 @@ const (
 var causesInCopies = []string{copyWithRevoked, tokensKept, tokensRevoked}
 
 // restoreAndChoose restores the copy as an operator would, who chooses for its tokens only after a refusal.
-func (m *mirrored) restoreAndChoose(config daemon.Config) (daemon.Restored, error) {
-	o, before := daemon.RestoreOptions{FromCopy: true}, m.contents()
-	report, err := daemon.Restore(context.Background(), config, o)
+func (m *mirrored) restoreAndChoose(config cluster.Config) (restore.Restored, error) {
+	o, before := restore.Options{FromCopy: true}, m.contents()
+	report, err := restore.Restore(context.Background(), config, o)
 	counted := report.UndecidedTokens
-	if errors.Is(err, daemon.ErrTokensUndecided) {
+	if errors.Is(err, restore.ErrTokensUndecided) {
 		if !slices.Equal(before, m.contents()) {
 			m.r.s.blame("the refusal of a copy with tokens has changed it, or the metastore")
 		}
 		o.IssuedTokens = pick(newRand(m.r.seed, 76), mirror.KeepTokens, mirror.RevokeTokens)
-		report, err = daemon.Restore(context.Background(), config, o)
+		report, err = restore.Restore(context.Background(), config, o)
 	}
 	if err != nil {
 		return report, err
@@ -104,7 +105,7 @@ func (m *mirrored) judgeTokens(choice mirror.Tokens, counted int64) {
 func (r *run) leftInUnit() mirror.Tokens { return pick(newRand(r.seed, 77), "", mirror.RevokeTokens) }
 
 // checkOwnBucket requires that a restore has not taken the cluster's own bucket for a copy.
-func (r *run) checkOwnBucket(report *daemon.Restored) {
+func (r *run) checkOwnBucket(report *restore.Restored) {
 	if report.Origin != (mirror.Origin{}) {
 		r.s.blame(fmt.Sprintf("a restore takes the cluster's own bucket for %+v", report.Origin))
 	}

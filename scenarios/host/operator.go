@@ -9,16 +9,17 @@ import (
 
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/cluster"
 )
 
 // command is one run of an operator's command, in a process of its own.
 type command func(context.Context, *process) error
 
 // onCluster makes a command of work on an opened cluster.
-func (r *run) onCluster(work func(context.Context, *daemon.Cluster) error) command {
+func (r *run) onCluster(work func(context.Context, *cluster.Cluster) error) command {
 	return func(ctx context.Context, p *process) error {
-		c, err := daemon.Open(ctx, r.config(p))
+		c, err := cluster.Open(ctx, r.config(p))
 		if err != nil {
 			return err
 		}
@@ -75,9 +76,9 @@ func (l *ledger) lacks(taken takenObjects, b law.Breach) bool {
 }
 
 // retire retires a bucket, which must lose nothing.
-func (r *run) retire(o daemon.RetireOptions) {
+func (r *run) retire(o admin.RetireOptions) {
 	r.persist("retiring bucket "+o.Bucket, func(ctx context.Context, p *process) error {
-		got, err := daemon.RetireBucket(ctx, r.config(p), o)
+		got, err := admin.RetireBucket(ctx, r.config(p), o)
 		if err == nil && (!got.Retired || got.Loss.Any()) {
 			r.s.blame(fmt.Sprintf("retiring bucket %s without --accept-loss gives %+v", o.Bucket, got))
 		}

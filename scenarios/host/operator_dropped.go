@@ -12,7 +12,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/cluster"
 	"nova/sim/checks"
 )
 
@@ -46,15 +47,15 @@ func (o *repairer) dropSlots() command {
 	for began := time.Now(); len(o.dropped()) == 0 && time.Since(began) < longestFault; {
 		time.Sleep(50 * time.Millisecond)
 	}
-	list := o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
+	list := o.onCluster(func(ctx context.Context, c *cluster.Cluster) error {
 		defer o.disturbWithin(0, 60*time.Millisecond)()
 		before := o.dropped()
-		got, err := daemon.Dropped(ctx, c)
+		got, err := admin.Dropped(ctx, c)
 		if err != nil {
 			return err
 		}
 		for _, want := range o.dropped() {
-			listed := slices.ContainsFunc(got, func(r daemon.DroppedRange) bool { r.Store, r.Stream = "", ""; return r == want })
+			listed := slices.ContainsFunc(got, func(r admin.DroppedRange) bool { r.Store, r.Stream = "", ""; return r == want })
 			o.require(listed || !slices.Contains(before, want), "a cut has dropped %+v, and the list is %+v", want, got)
 		}
 		for _, r := range got {
@@ -85,7 +86,7 @@ func (r *run) slotAt(key string) []format.Chunk {
 }
 
 // dropped returns the chunks above the cuts of swept chains, without their stores and the names of their streams.
-func (r *run) dropped() (all []daemon.DroppedRange) {
+func (r *run) dropped() (all []admin.DroppedRange) {
 	r.s.locked(func() {
 		from, end := keys.ChainsRange()
 		r.s.world.Meta.Range(from, end, func(row core.Row) bool {
@@ -94,7 +95,7 @@ func (r *run) dropped() (all []daemon.DroppedRange) {
 			for slot := head.Cut; part == keys.PartHead && head.State == format.ChainSwept && slot < head.Cut+uint64(r.dials.Pipeline); slot++ {
 				key := keys.Slot(star, epoch, slot)
 				for _, c := range r.slotAt(key) {
-					all = append(all, daemon.DroppedRange{First: c.First, Last: c.End() - 1, Object: key, Until: head.SweptAt + r.dials.KeepDropped})
+					all = append(all, admin.DroppedRange{First: c.First, Last: c.End() - 1, Object: key, Until: head.SweptAt + r.dials.KeepDropped})
 				}
 			}
 			return true

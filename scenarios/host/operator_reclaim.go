@@ -12,8 +12,9 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/internal/testkit/memstores"
+	"nova/prod/admin"
 	"nova/prod/admin/verify"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/sim/checks"
 	"nova/sim/world"
 )
@@ -63,17 +64,17 @@ func (o *repairer) leak() command {
 		o.reclaimWithoutCopies(leaks)
 	}
 	reports, onlyDry := o.oneIn(3), !tried
-	return o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
+	return o.onCluster(func(ctx context.Context, c *cluster.Cluster) error {
 		if reports { // As the scrub does.
 			reports = false
-			if _, err := daemon.Verify(ctx, c, verify.Options{Quick: true, Report: true, Again: 1}); err != nil {
+			if _, err := admin.Verify(ctx, c, verify.Options{Quick: true, Report: true, Again: 1}); err != nil {
 				return err
 			}
 		}
 		defer o.disturbWithin(4*time.Second, 5*time.Second)() // It judges leaks after two pauses.
 		for _, dryRun := range []bool{true, false}[min(o.draw.IntN(4), 1):] {
 			onlyDry = onlyDry && dryRun
-			got, err := daemon.Reclaim(ctx, c, daemon.ReclaimOptions{DryRun: dryRun})
+			got, err := admin.Reclaim(ctx, c, admin.ReclaimOptions{DryRun: dryRun})
 			if o.judgeTaken(got, leaks, onlyDry); err != nil {
 				return err
 			}
@@ -81,7 +82,7 @@ func (o *repairer) leak() command {
 				return err
 			}
 		}
-		recorded, err := daemon.RecordedViolations(ctx, c.Metadata)
+		recorded, err := admin.RecordedViolations(ctx, c.Metadata)
 		if err != nil {
 			return err
 		}
@@ -106,8 +107,8 @@ func (o *repairer) reclaimWithoutCopies(leaks []leak) {
 	})))
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	err := o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
-		got, err := daemon.Reclaim(ctx, c, daemon.ReclaimOptions{})
+	err := o.onCluster(func(ctx context.Context, c *cluster.Cluster) error {
+		got, err := admin.Reclaim(ctx, c, admin.ReclaimOptions{})
 		o.judgeTaken(got, leaks, false)
 		return err
 	})(ctx, p)
@@ -203,7 +204,7 @@ func (o *repairer) mayGo(l leak) (garbage bool) {
 }
 
 // judgeTaken requires that a reclaim, whether or not it has finished, has taken only garbage.
-func (o *repairer) judgeTaken(got daemon.Reclaimed, leaks []leak, onlyDry bool) {
+func (o *repairer) judgeTaken(got admin.Reclaimed, leaks []leak, onlyDry bool) {
 	for _, key := range got.Taken {
 		o.require(slices.ContainsFunc(leaks, func(l leak) bool { return l.Key == key && o.mayGo(l) }), "a reclaim takes %s, which is no garbage", key)
 	}
@@ -214,10 +215,10 @@ func (o *repairer) judgeTaken(got daemon.Reclaimed, leaks []leak, onlyDry bool) 
 
 // judgeLeft judges a reclaim that has finished. It returns an error if that has kept garbage, which only a
 // fault may cause.
-func (o *repairer) judgeLeft(got daemon.Reclaimed, leaks []leak, dryRun bool) error {
+func (o *repairer) judgeLeft(got admin.Reclaimed, leaks []leak, dryRun bool) error {
 	for _, l := range leaks {
 		said, taken := slices.Contains(got.Taken, l.Key), o.isTaken(l)
-		kept := slices.IndexFunc(got.Kept, func(k daemon.KeptObject) bool { return k.Store == l.Store && k.Key == l.Key })
+		kept := slices.IndexFunc(got.Kept, func(k admin.KeptObject) bool { return k.Store == l.Store && k.Key == l.Key })
 		switch {
 		case kept < 0 || !l.garbage:
 		case strings.Contains(got.Kept[kept].Why, "a rewrite may be committing it"):

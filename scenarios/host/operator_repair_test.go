@@ -9,12 +9,15 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/plan"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
+	"nova/prod/star"
 )
 
 // entries returns the stream's catalog. The lock of the stores is held.
@@ -28,8 +31,8 @@ func (o *operation) entries() (all []format.Entry) {
 }
 
 func (o *operation) pause(lasts time.Duration) {
-	o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
-		must(daemon.PauseDuties(ctx, c.Metadata, lasts, "rebuild", keys.Denorm, keys.TrimCheck, keys.Reap, keys.Orphan))
+	o.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
+		must(auditor.PauseDuties(ctx, c.Metadata, lasts, "rebuild", keys.Denorm, keys.TrimCheck, keys.Reap, keys.Orphan))
 	})
 }
 
@@ -65,9 +68,9 @@ func (o *operation) lose(object keys.Settled) (end func()) {
 }
 
 // scrub has the stream's damage recorded, and returns how many records have no intact copy.
-func (o *operation) scrub(ctx context.Context, c *daemon.Cluster) (missing uint64, err error) {
-	var found daemon.Scrubbed
-	err = daemon.Scrub(ctx, c, daemon.ScrubOptions{Basin: basin, Stream: "numbers", Report: true}, &found)
+func (o *operation) scrub(ctx context.Context, c *cluster.Cluster) (missing uint64, err error) {
+	var found admin.Scrubbed
+	err = admin.Scrub(ctx, c, admin.ScrubOptions{Basin: basin, Stream: "numbers", Report: true}, &found)
 	if found.Unchecked+found.Unrecorded > 0 {
 		err = errors.Join(err, errors.New("the scrub is incomplete"))
 	}
@@ -94,19 +97,19 @@ func (o *operation) rebuild() {
 		_, chunk := o.find(object.Key(), o.next-1)
 		o.harm(home, object.Key(), chunk.Off)
 	}
-	var said daemon.Repaired
-	o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+	var said admin.Repaired
+	o.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
 		missing := must(o.scrub(ctx, c))
-		said = must(daemon.RepairBuckets(ctx, c, daemon.RepairOptions{Rebuild: true, DryRun: true}))
+		said = must(admin.RepairBuckets(ctx, c, admin.RepairOptions{Rebuild: true, DryRun: true}))
 		if missing == 0 || said.Loss.Records > uncopied || said.Loss.Records+said.Loss.Rebuilt != missing || said.Refusal != "" {
 			o.t.Errorf("%d records are missing, %d have no slot, and a dry run says %+v", missing, uncopied, said)
 		}
 	})
 	o.amidHavoc(func() {
-		o.persist("a rebuild", o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
+		o.persist("a rebuild", o.onCluster(func(ctx context.Context, c *cluster.Cluster) error {
 			_, err := o.scrub(ctx, c)
 			if err == nil {
-				_, err = daemon.RepairBuckets(ctx, c, daemon.RepairOptions{Rebuild: true})
+				_, err = admin.RepairBuckets(ctx, c, admin.RepairOptions{Rebuild: true})
 			}
 			return err
 		}))
@@ -124,22 +127,22 @@ func (o *operation) rebuildBeyondThePause() {
 	object := o.settle(3)
 	defer o.lose(object)()
 	p, stall := &process{name: "operator"}, pick[time.Duration](o.draw, 12, 12, 12, 1, 4)*time.Second
-	before, _ := o.find(admin.SettledPrefix, o.next-1)
+	before, _ := o.find(coreadmin.SettledPrefix, o.next-1)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	o.pause(2 * time.Second)
 	go func() {
 		for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
-			if key, _ := o.find(admin.SettledPrefix, o.next-1); key != before {
+			if key, _ := o.find(coreadmin.SettledPrefix, o.next-1); key != before {
 				time.Sleep(o.net.between(2*time.Millisecond, 5*time.Millisecond)) // The answer has mostly arrived by then.
 				p.freeze(stall)
 				return
 			}
 		}
 	}()
-	err := o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
+	err := o.onCluster(func(ctx context.Context, c *cluster.Cluster) error {
 		must(o.scrub(ctx, c))
-		_, err := daemon.RepairBuckets(ctx, c, daemon.RepairOptions{Rebuild: true})
+		_, err := admin.RepairBuckets(ctx, c, admin.RepairOptions{Rebuild: true})
 		return err
 	})(ctx, p)
 	o.log.Info("a stalled rebuild has ended", "stall", stall, "err", err)
@@ -148,7 +151,7 @@ func (o *operation) rebuildBeyondThePause() {
 	}
 	var missing uint64
 	if err != nil {
-		o.operate(nil, func(ctx context.Context, c *daemon.Cluster) { missing = must(o.scrub(ctx, c)) })
+		o.operate(nil, func(ctx context.Context, c *cluster.Cluster) { missing = must(o.scrub(ctx, c)) })
 		o.mayLose(object.First, object.First+missing)
 	}
 	o.accept(missing)
@@ -182,7 +185,7 @@ func (o *operation) mayLose(first, end uint64) {
 
 // accept requires that so many records are missing, and accepts all that is listed.
 func (o *operation) accept(want uint64) {
-	o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+	o.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
 		if missing, err := o.scrub(ctx, c); err != nil || missing != want {
 			o.t.Errorf("%d records are missing, want %d: %v", missing, want, err)
 		}
@@ -191,9 +194,9 @@ func (o *operation) accept(want uint64) {
 		return
 	}
 	o.amidHavoc(func() {
-		o.persist("accepting a loss", o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
-			s := must(daemon.NewSession(c, nil))
-			_, err := daemon.AcceptLost(ctx, s, admin.Loss{})
+		o.persist("accepting a loss", o.onCluster(func(ctx context.Context, c *cluster.Cluster) error {
+			s := must(star.NewSession(c, nil))
+			_, err := admin.AcceptLost(ctx, s, coreadmin.Loss{})
 			missing, unscrubbed := o.scrub(ctx, c)
 			if missing > 0 {
 				err = errors.Join(err, fmt.Errorf("%d records are still missing", missing))

@@ -11,11 +11,15 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/core/format"
 	"nova/core/incident"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
+	"nova/prod/restore"
+	"nova/prod/star"
 	"nova/prod/store"
 	"nova/sim/world"
 )
@@ -142,7 +146,7 @@ func (o *repairer) write(op core.Op) bool {
 // park parks one of the seed's markers as its duty would, and in some seeds adds a parked row that does not
 // decode. The list must have exactly those. The first must go back, and the second stay.
 func (o *repairer) park() command {
-	var want []daemon.ParkedMarker
+	var want []admin.ParkedMarker
 	var queue keys.Queue
 	wantsBatch := o.oneIn(2)
 	if !o.await(time.Second, func() bool {
@@ -160,7 +164,7 @@ func (o *repairer) park() command {
 		row := pick(o.draw, markers...)
 		due := must(keys.ParseDue(row.Key))
 		queue = due.Queue
-		want = []daemon.ParkedMarker{{Key: row.Key, Duty: queue.String(), Reason: "drawn", ParkedAt: now()}}
+		want = []admin.ParkedMarker{{Key: row.Key, Duty: queue.String(), Reason: "drawn", ParkedAt: now()}}
 		writes := []core.Write{core.Put(keys.Park(queue, row.Key), format.Parked{Reason: "drawn", At: now(), Value: row.Val}.Encode())}
 		if !queue.Scheduled() {
 			return o.write(core.Txn(append(writes, core.Del(row.Key))...))
@@ -180,11 +184,11 @@ func (o *repairer) park() command {
 	if damaged != "" {
 		removeDamaged = o.addStray(damaged, core.Txn(core.Put(damaged, "?")), core.Txn(core.Del(damaged)))
 	}
-	return o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
+	return o.onCluster(func(ctx context.Context, c *cluster.Cluster) error {
 		defer o.disturbWithin(0, 40*time.Millisecond)()
-		var listed []daemon.ParkedMarker
+		var listed []admin.ParkedMarker
 		duty, before := pick(o.draw, "", queue.String(), keys.Denorm.String()), o.rowsUnder("park/")
-		if err := daemon.Parked(ctx, c.Metadata, duty, func(m daemon.ParkedMarker) error {
+		if err := admin.Parked(ctx, c.Metadata, duty, func(m admin.ParkedMarker) error {
 			m.Bytes = 0
 			listed = append(listed, m)
 			return nil
@@ -195,20 +199,20 @@ func (o *repairer) park() command {
 		o.require(!stays || slices.Contains(listed, want[0]) == (duty == "" || duty == queue.String()), "of duty %q, the parked markers are %+v; %s is one", duty, listed, parked)
 		o.require(!stays || duty != "" || len(listed) == len(before), "%d rows are parked, and the list is %+v", len(before), listed)
 
-		order := pick(o.draw, admin.Unparking{}, admin.Unparking{Key: want[0].Key}, admin.Unparking{OneQueue: true, Queue: queue})
-		session, err := daemon.NewSession(c, nil)
+		order := pick(o.draw, coreadmin.Unparking{}, coreadmin.Unparking{Key: want[0].Key}, coreadmin.Unparking{OneQueue: true, Queue: queue})
+		session, err := star.NewSession(c, nil)
 		if err != nil {
 			return err
 		}
-		got, err := daemon.Unpark(ctx, session.Cluster, order)
+		got, err := admin.Unpark(ctx, session.Cluster, order)
 		if err = errors.Join(err, session.Close(ctx)); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(got.Stuck, func(s admin.Stuck) bool { return s.Key == parked }) {
+		if slices.ContainsFunc(got.Stuck, func(s coreadmin.Stuck) bool { return s.Key == parked }) {
 			return fmt.Errorf("the marker stays: %v", got.Stuck)
 		}
 		o.require(o.rowsUnder(parked) == nil, "%s is still parked after %+v, which gives %+v", parked, order, got)
-		o.require(damaged == "" || o.rowsUnder(damaged) != nil && (order != admin.Unparking{} || got.Stays == 1), "%s does not decode, and %+v gives %+v", damaged, order, got)
+		o.require(damaged == "" || o.rowsUnder(damaged) != nil && (order != coreadmin.Unparking{} || got.Stays == 1), "%s does not decode, and %+v gives %+v", damaged, order, got)
 		removeDamaged()
 		return nil
 	})
@@ -230,20 +234,20 @@ func (r *run) membership() (m format.Membership) {
 // fileIncidents writes files as auditors do. The operator must get exactly those, but for one that an
 // auditor may delete meanwhile.
 func (o *repairer) fileIncidents() command {
-	var want []daemon.IncidentFile
+	var want []auditor.IncidentFile
 	folder, store := o.ownFolder()+incident.Prefix, core.Store(o.shape.buckets[core.Standard][0])
 	o.s.locked(func() {
 		for i := range 2 + o.draw.IntN(incident.Kept-1) {
-			want = append(want, daemon.IncidentFile{Name: fmt.Sprintf("%013d-gc-1.incident", i), Bytes: strings.Repeat("evidence ", i)})
+			want = append(want, auditor.IncidentFile{Name: fmt.Sprintf("%013d-gc-1.incident", i), Bytes: strings.Repeat("evidence ", i)})
 			o.s.beside.PutObject(store, folder+want[i].Name, world.Literal(want[i].Bytes), now())
 		}
 	})
-	return o.onCluster(func(ctx context.Context, c *daemon.Cluster) error {
+	return o.onCluster(func(ctx context.Context, c *cluster.Cluster) error {
 		defer time.AfterFunc(o.span(30*time.Millisecond), func() {
 			o.s.locked(func() { o.s.beside.Bucket(store).Remove(folder + want[0].Name) })
 		}).Stop()
 		defer o.disturbWithin(0, 60*time.Millisecond)()
-		got, err := daemon.IncidentFiles(ctx, c.Buckets)
+		got, err := auditor.IncidentFiles(ctx, c.Buckets)
 		o.require(err != nil || slices.Equal(got, want) || slices.Equal(got, want[1:]), "the incident files are %v, and the operator gets %v", want, got)
 		return err
 	})
@@ -270,19 +274,19 @@ func (o *repairer) harmIdentity() command {
 	})
 	time.Sleep(o.span(500 * time.Millisecond))
 	return func(ctx context.Context, p *process) error {
-		options := daemon.IdentityOptions{Bucket: bucket, FromBackup: o.oneIn(2), Cluster: pick(o.draw, "", cluster.ID, cluster.Name)}
+		options := restore.IdentityOptions{Bucket: bucket, FromBackup: o.oneIn(2), Cluster: pick(o.draw, "", cluster.ID, cluster.Name)}
 		if o.oneIn(3) {
 			mistyped := options
 			mistyped.Bucket += "x"
-			_, written, err := daemon.RepairIdentity(ctx, o.config(p), mistyped)
+			_, written, err := restore.RepairIdentity(ctx, o.config(p), mistyped)
 			o.require(err != nil && !written, "the identity of a bucket that is not the cluster's is repaired")
 		}
-		_, written, err := daemon.RepairIdentity(ctx, o.config(&process{name: "strayed", strays: true}), daemon.IdentityOptions{Bucket: bucket})
+		_, written, err := restore.RepairIdentity(ctx, o.config(&process{name: "strayed", strays: true}), restore.IdentityOptions{Bucket: bucket})
 		o.require(err != nil && !written, "an empty bucket of another server is made the cluster's")
 		defer o.disturbWithin(0, 60*time.Millisecond)()
 		for range 1 + o.draw.IntN(2) { // The second finds nothing to do.
 			was := text()
-			got, written, err := daemon.RepairIdentity(ctx, o.config(p), options)
+			got, written, err := restore.RepairIdentity(ctx, o.config(p), options)
 			if err != nil {
 				o.require(!strings.HasSuffix(err.Error(), "before nova upgrade") || o.net.excuses(failedCommand, since(time.Now()), of(storeEmpty)),
 					"the backups are intact, and the only error is: %v", err)

@@ -12,14 +12,16 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin"
 	"nova/prod/admin/salvage"
+	"nova/prod/auditor"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
 	"nova/sim/world"
 )
@@ -65,9 +67,9 @@ func liveWithAnOperator(t *testing.T, l Life) Report {
 // pauseDuringAnOutage requires that the bucket gets its copy of a pause once it is back.
 func (o *operation) pauseDuringAnOutage() {
 	const outage = 3 * time.Second
-	o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+	o.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
 		o.net.begin(storeAway, outage)
-		key := keys.PauseObject(keys.GC, must(daemon.PauseDuties(ctx, c.Metadata, time.Minute, "outage", keys.GC)))
+		key := keys.PauseObject(keys.GC, must(auditor.PauseDuties(ctx, c.Metadata, time.Minute, "outage", keys.GC)))
 		time.Sleep(outage)
 		o.eventually("a pause has its copy", func() (found bool) {
 			o.s.locked(func() {
@@ -78,7 +80,7 @@ func (o *operation) pauseDuringAnOutage() {
 			})
 			return found
 		})
-		if err := daemon.ResumeDuties(ctx, c.Metadata, keys.GC); err != nil {
+		if err := auditor.ResumeDuties(ctx, c.Metadata, keys.GC); err != nil {
 			o.t.Error(err)
 		}
 	})
@@ -200,14 +202,14 @@ func (o *operation) retireBesideADeadStar() {
 		o.net.open(objectsLost, slot)
 		o.s.locked(func() { o.s.world.Bucket(home).Lose(slot) })
 	}
-	options := daemon.RetireOptions{Bucket: second, Force: true}
+	options := admin.RetireOptions{Bucket: second, Force: true}
 	said := o.dryRun(options)
 	if !slices.ContainsFunc(said.Loss.Ranges, func(r salvage.Range) bool { return r.First <= record && record <= r.Last }) {
 		o.t.Errorf("only the second bucket has record %d, and a dry run says %+v", record, said)
 	}
 	o.persist("a retirement that must be refused", func(ctx context.Context, p *process) error {
-		got, err := daemon.RetireBucket(ctx, o.config(p), options)
-		if errors.Is(err, daemon.ErrOnlyCopies) && reflect.DeepEqual(got.Loss, said.Loss) && says(err, said.Refusal) {
+		got, err := admin.RetireBucket(ctx, o.config(p), options)
+		if errors.Is(err, admin.ErrOnlyCopies) && reflect.DeepEqual(got.Loss, said.Loss) && says(err, said.Refusal) {
 			return nil
 		}
 		return errors.Join(err, fmt.Errorf("it gives %+v, and its dry run %+v", got, said))
@@ -222,9 +224,9 @@ func (o *operation) retireBesideADeadStar() {
 	end()
 }
 
-func (o *operation) dryRun(options daemon.RetireOptions) daemon.Retirement {
+func (o *operation) dryRun(options admin.RetireOptions) admin.Retirement {
 	options.DryRun = true
-	said, err := daemon.RetireBucket(context.Background(), o.config(&process{name: "operator"}), options)
+	said, err := admin.RetireBucket(context.Background(), o.config(&process{name: "operator"}), options)
 	if err != nil || said.Retired {
 		o.t.Errorf("a dry run gives %+v: %v", said, err)
 	}
@@ -235,7 +237,7 @@ func (o *operation) dryRun(options daemon.RetireOptions) daemon.Retirement {
 func (o *operation) moveHome() {
 	o.amidHavoc(func() { o.add(5) })
 	o.stopUsers()
-	options := daemon.RetireOptions{Bucket: home, Force: true}
+	options := admin.RetireOptions{Bucket: home, Force: true}
 	if said := o.dryRun(options); !strings.Contains(said.Refusal, "stop every star and auditor") {
 		o.t.Errorf("beside running processes a dry run says %+v", said)
 	}
@@ -250,7 +252,7 @@ func (o *operation) moveHome() {
 		o.t.Errorf("without processes a dry run says %+v", said)
 	}
 	end := o.expect(func(b law.Breach) bool { // Refs and markers lead to the copies once the home has changed.
-		return b.Law == law.Watched && strings.HasPrefix(b.Key, second+":"+admin.SettledPrefix)
+		return b.Law == law.Watched && strings.HasPrefix(b.Key, second+":"+coreadmin.SettledPrefix)
 	})
 	o.retire(options)
 	o.wipeHome()

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/core/format"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin"
 	"nova/prod/admin/salvage"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
 	"nova/sim/world"
 )
@@ -38,7 +39,7 @@ func withLostObject(t *testing.T, test func(*rebuilding)) {
 		r.eventually("the first slots go", func() bool { return r.standing(second, 0) == 0 })
 		add(3)
 		time.Sleep(3 * time.Second) // They are rewritten, and their slots wait for the read grace.
-		if _, err := r.repair(daemon.RepairOptions{}); !says(err, "nova pause all") {
+		if _, err := r.repair(admin.RepairOptions{}); !says(err, "nova pause all") {
 			t.Errorf("a repair beside auditors: %v", err)
 		}
 		r.serving.end() // The stars remember recent records.
@@ -46,13 +47,13 @@ func withLostObject(t *testing.T, test func(*rebuilding)) {
 		resume := r.suspendLaws()
 		r.s.locked(func() {
 			for b, i := r.s.world.Bucket(home), 0; i < b.Len(); i++ {
-				if o := b.Object(i); strings.Contains(o.Key, admin.SettledPrefix) && len(o.Body.Read(0, o.Size())) > len(r.body) {
+				if o := b.Object(i); strings.Contains(o.Key, coreadmin.SettledPrefix) && len(o.Body.Read(0, o.Size())) > len(r.body) {
 					r.object, r.body = core.Obj{Store: home, Key: o.Key}, []byte(o.Body.Read(0, o.Size()))
 				}
 			}
 		})
-		cluster, _, _ := strings.Cut(r.object.Key, admin.SettledPrefix)
-		r.takeObjects(home, "", cluster+admin.SettledPrefix)
+		cluster, _, _ := strings.Cut(r.object.Key, coreadmin.SettledPrefix)
+		r.takeObjects(home, "", cluster+coreadmin.SettledPrefix)
 		serving := r.serving.start()
 		for _, n := range r.stars {
 			r.serving.all.Go(func() { r.keep(serving, n, r.star) })
@@ -67,11 +68,11 @@ func withLostObject(t *testing.T, test func(*rebuilding)) {
 	})
 }
 
-func (r *rebuilding) repair(o daemon.RepairOptions) (loss salvage.Loss, err error) {
-	r.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
-		var got daemon.Repaired
+func (r *rebuilding) repair(o admin.RepairOptions) (loss salvage.Loss, err error) {
+	r.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
+		var got admin.Repaired
 		o.Rebuild = true
-		got, err = daemon.RepairBuckets(ctx, c, o)
+		got, err = admin.RepairBuckets(ctx, c, o)
 		loss = got.Loss
 	})
 	return loss, err
@@ -86,14 +87,14 @@ func (r *rebuilding) putBack() {
 func (r *rebuilding) awaitReport() {
 	r.eventually("a reader reports the damage", func() bool {
 		_, _ = readAll(r.t, r.stream, 0)
-		loss, err := r.repair(daemon.RepairOptions{DryRun: true})
+		loss, err := r.repair(admin.RepairOptions{DryRun: true})
 		return err == nil && loss.Rebuilt > 0
 	})
 }
 
 func (r *rebuilding) wantRepair(rebuilt, missing uint64) {
 	r.t.Helper()
-	if loss, err := r.repair(daemon.RepairOptions{}); err != nil || loss.Rebuilt != rebuilt || loss.Records != missing {
+	if loss, err := r.repair(admin.RepairOptions{}); err != nil || loss.Rebuilt != rebuilt || loss.Records != missing {
 		r.t.Errorf("%+v, %v; want %d records rebuilt, and %d missing", loss, err, rebuilt, missing)
 	}
 }
@@ -146,9 +147,9 @@ func TestAScrubEndsAtAStreamWhoseLastRecordIsLost(t *testing.T) {
 			object := o.settle(2)
 			o.harmSlot(1)
 			defer o.lose(object)()
-			o.operate(nil, func(ctx context.Context, c *daemon.Cluster) {
+			o.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
 				must(o.scrub(ctx, c))
-				must(daemon.RepairBuckets(ctx, c, daemon.RepairOptions{Rebuild: true}))
+				must(admin.RepairBuckets(ctx, c, admin.RepairOptions{Rebuild: true}))
 			})
 			o.pause(time.Second)
 			o.mayLose(1, 2)

@@ -11,8 +11,9 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/meta"
+	"nova/prod/restore"
 	"nova/sim/world"
 )
 
@@ -30,7 +31,7 @@ func withStoppedCluster(t *testing.T, test func(*run, *process)) {
 }
 
 // restoreInto returns the configuration of a restore into an empty metastore.
-func (r *run) restoreInto(p *process) (daemon.Config, *metaAddress) {
+func (r *run) restoreInto(p *process) (cluster.Config, *metaAddress) {
 	config, a := r.config(p), &metaAddress{unjudged: &world.World{}, connection: 1}
 	a.unjudged.Meta.KeepHistory(keptRevisions)
 	config.Meta = r.s.database(r.net, p, a)
@@ -52,12 +53,12 @@ func TestARestoreNoticesAFailover(t *testing.T) {
 				*meta, a.connection = snapshotFrom(meta, claim.Rev), 2
 			}
 		}
-		_, err := daemon.Restore(context.Background(), config, daemon.RestoreOptions{})
+		_, err := restore.Restore(context.Background(), config, restore.Options{})
 		r.net.landing.Wait()
 		if !strings.Contains(fmt.Sprint(err), "the metastore was restarted") || a.has(keys.ClusterKey) {
 			t.Errorf("across a failover: %v; published: %v", err, a.has(keys.ClusterKey))
 		}
-		_, err = daemon.Restore(context.Background(), config, daemon.RestoreOptions{})
+		_, err = restore.Restore(context.Background(), config, restore.Options{})
 		if err != nil || !a.has(keys.Basin(basin)) {
 			t.Errorf("run again: %v; the basin exists: %v", err, a.has(keys.Basin(basin)))
 		}
@@ -77,7 +78,7 @@ func TestARestoreDeletesEarlierRowsInSteps(t *testing.T) {
 		}
 		rows, most := len(left), 0
 		a.changed = func() { rows, most = a.unjudged.Meta.Len(), max(most, rows-a.unjudged.Meta.Len()) }
-		_, err := daemon.Restore(context.Background(), config, daemon.RestoreOptions{})
+		_, err := restore.Restore(context.Background(), config, restore.Options{})
 		if err != nil || most > 2000 || slices.ContainsFunc(left, a.has) {
 			t.Errorf("%v; %d rows were deleted at once, and %d exist", err, most, rows)
 		}
@@ -105,7 +106,7 @@ func TestTheBackupsOfInitOutlastItsDeadline(t *testing.T) {
 		config, began := r.config(p), time.Now()
 		config.Meta = slowPages{config.Meta, within / 3}
 		config.Dials.OrphanGrace++ // New dials need new backups.
-		_, err := daemon.Init(context.Background(), config, daemon.InitOptions{Within: within})
+		_, err := cluster.Init(context.Background(), config, cluster.InitOptions{Within: within})
 		if took := time.Since(began); err != nil || took < within {
 			t.Errorf("after %v: %v", took, err)
 		}

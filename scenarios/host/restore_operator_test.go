@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 )
 
 // An operator restores into a new database while a server with --restore runs on the old one, or just
@@ -28,12 +28,12 @@ func TestAnUnattendedServerYieldsToAnOperatorsRestore(t *testing.T) {
 					r.stop(old, starKilled)
 				}
 				stall := sync.OnceFunc(func() { time.Sleep(2 * turnsWithin) })
-				o := daemon.RestoreOptions{Progress: func(report restore.Report) {
-					if report.Phase == restore.Waiting {
+				o := restore.Options{Progress: func(report corerestore.Report) {
+					if report.Phase == corerestore.Waiting {
 						stall()
 					}
 				}}
-				restored, err := daemon.Restore(context.Background(), config, o)
+				restored, err := restore.Restore(context.Background(), config, o)
 				if err != nil {
 					t.Errorf("the operator's restore fails: %v", err)
 				}

@@ -15,11 +15,13 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/sim/world"
 )
 
@@ -41,17 +43,17 @@ func (s *stores) damageNewest(prefix string) {
 
 func TestRestoreFromDamagedBuckets(t *testing.T) {
 	tier.Computing(t)
-	lost := func(store core.Store) restore.Order { return restore.Order{Lost: []core.Store{store}} }
+	lost := func(store core.Store) corerestore.Order { return corerestore.Order{Lost: []core.Store{store}} }
 	for name, c := range map[string]struct {
 		damage, hang, cluster string
-		order                 restore.Order
+		order                 corerestore.Order
 		fails                 string
 		damaged, losses       int
 	}{
 		"manifest":      {damage: keys.ManifestsPrefix, damaged: 1},
 		"part":          {damage: keys.PartsPrefix, damaged: 1},
 		"log":           {damage: keys.LogsPrefix, fails: "accept the losses", losses: 1},
-		"log-accepted":  {damage: keys.LogsPrefix, order: restore.Order{AcceptLoss: true}, losses: 1},
+		"log-accepted":  {damage: keys.LogsPrefix, order: corerestore.Order{AcceptLoss: true}, losses: 1},
 		"bucket-away":   {hang: "exp", fails: "nothing was changed: bucket exp does not answer"},
 		"bucket-lost":   {hang: "std2", order: lost("std2")},
 		"home-lost":     {hang: "std", order: lost("std"), fails: "held all settled objects"},
@@ -78,7 +80,7 @@ func TestRestoreFromDamagedBuckets(t *testing.T) {
 					expectOneProblem(t, config, c.damage)
 				}
 				r.net.hang(c.hang)
-				report, err := daemon.Restore(ctx, config, daemon.RestoreOptions{Cluster: c.cluster, Order: c.order})
+				report, err := restore.Restore(ctx, config, restore.Options{Cluster: c.cluster, Order: c.order})
 				_, published := fresh.Meta.Lookup(keys.ClusterKey)
 				_, kept := fresh.Meta.Lookup(keys.Name(basin, "kept"))
 				if succeeds := c.fails == ""; (err == nil) != succeeds || published != succeeds || succeeds && !kept ||
@@ -94,14 +96,14 @@ func TestRestoreFromDamagedBuckets(t *testing.T) {
 	}
 }
 
-func expectOneProblem(t *testing.T, config daemon.Config, about string) {
-	on, err := daemon.OpenBackups(context.Background(), config, "")
+func expectOneProblem(t *testing.T, config cluster.Config, about string) {
+	on, err := cluster.OpenBackups(context.Background(), config, "")
 	if err != nil {
 		t.Error(err)
 		return
 	}
 	defer on.Close()
-	if v, err := daemon.VerifyBackups(context.Background(), on); len(v.Problems) != 1 || !strings.Contains(v.Problems[0], about) {
+	if v, err := restore.VerifyBackups(context.Background(), on); len(v.Problems) != 1 || !strings.Contains(v.Problems[0], about) {
 		t.Errorf("nova backup verify: %+v, %v", v, err)
 	}
 }
@@ -172,11 +174,11 @@ func expectNoChangeAfter(t *testing.T, replace func(clusterRow string) core.Op) 
 		r.s.locked(func() { own.Meta = r.s.world.Clone().Meta })
 		config := r.config(p)
 		config.Meta = r.s.database(r.net, p, &metaAddress{unjudged: own})
-		cluster, err := daemon.Open(ctx, config)
+		cluster, err := cluster.Open(ctx, config)
 		if err != nil {
 			panic(err)
 		}
-		session, err := daemon.NewSession(cluster, nil)
+		session, err := star.NewSession(cluster, nil)
 		if err != nil {
 			panic(err)
 		}
@@ -208,9 +210,9 @@ func TestADryRunTakesNoFailedListingForALoss(t *testing.T) {
 			p := &process{name: "restore", denied: func(q *http.Request) bool {
 				return asked.Load() && strings.HasSuffix(q.URL.Query().Get("prefix"), keys.LogsPrefix)
 			}}
-			config, options := d.config(p), daemon.RestoreOptions{Progress: func(r restore.Report) { asked.Store(r.Phase != restore.Asking) }}
+			config, options := d.config(p), restore.Options{Progress: func(r corerestore.Report) { asked.Store(r.Phase != corerestore.Asking) }}
 			config.Meta, options.CheckOnly = d.s.database(d.net, p, &metaAddress{unjudged: &world.World{}, connection: 1, tooOld: true}), true
-			if got, err := daemon.Restore(context.Background(), config, options); !strings.Contains(fmt.Sprint(err), "the check is incomplete") || len(got.Losses) > 0 {
+			if got, err := restore.Restore(context.Background(), config, options); !strings.Contains(fmt.Sprint(err), "the check is incomplete") || len(got.Losses) > 0 {
 				t.Errorf("%v, and it reports the losses %q", err, got.Losses)
 			}
 		})

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/admin"
 	"nova/prod/s2"
 	"nova/sim/world"
 )
@@ -29,8 +29,8 @@ func TestRetiringABucketThatAnswersWaitsForItsWriters(t *testing.T) {
 		defer over.CloseIdleConnections()
 		s, add := r.numbered(t, c, s2.Standard)
 		add(3)
-		retire := func() (daemon.Retirement, error) {
-			return daemon.RetireBucket(context.Background(), r.config(&process{name: "operator"}), daemon.RetireOptions{Bucket: second, Force: true})
+		retire := func() (admin.Retirement, error) {
+			return admin.RetireBucket(context.Background(), r.config(&process{name: "operator"}), admin.RetireOptions{Bucket: second, Force: true})
 		}
 		if got, err := retire(); !says(err, "may still write to it") || got.Retired {
 			t.Errorf("beside a star that has the bucket: %+v, %v", got, err)
@@ -71,10 +71,10 @@ func TestTheHomeStaysBesideASilentBucketOrANewProcess(t *testing.T) {
 		r.auditing.end()
 		time.Sleep(2 * time.Second)
 		resume := r.suspendLaws()
-		config, o := r.config(&process{name: "operator"}), daemon.RetireOptions{Bucket: home, Force: true, AcceptLoss: true}
+		config, o := r.config(&process{name: "operator"}), admin.RetireOptions{Bucket: home, Force: true, AcceptLoss: true}
 
 		r.takeAway("exp")
-		if got, err := daemon.RetireBucket(ctx, config, o); !says(err, "bucket exp does not answer") || got.Retired {
+		if got, err := admin.RetireBucket(ctx, config, o); !says(err, "bucket exp does not answer") || got.Retired {
 			t.Errorf("beside a silent bucket: %+v, %v", got, err)
 		}
 		r.takeAway("")
@@ -91,11 +91,11 @@ func TestTheHomeStaysBesideASilentBucketOrANewProcess(t *testing.T) {
 			}
 			return now()
 		}
-		if got, err := daemon.RetireBucket(ctx, config, o); !says(err, "auditor late is running") || got.Retired {
+		if got, err := admin.RetireBucket(ctx, config, o); !says(err, "auditor late is running") || got.Retired {
 			t.Errorf("beside an auditor that has started meanwhile: %+v, %v", got, err)
 		}
 		write(core.Del(keys.Auditor("late")))
-		r.takeObjects(second, "", admin.SettledPrefix)
+		r.takeObjects(second, "", coreadmin.SettledPrefix)
 		resume()
 		r.startProcesses()
 		return r.end(nil)
@@ -106,7 +106,7 @@ func TestTheHomeStaysBesideASilentBucketOrANewProcess(t *testing.T) {
 func (r *run) hasSettled(s core.Store) (has bool) {
 	r.s.locked(func() {
 		for b, i := r.s.world.Bucket(s), 0; i < b.Len(); i++ {
-			has = has || strings.HasPrefix(b.Object(i).Key, admin.SettledPrefix)
+			has = has || strings.HasPrefix(b.Object(i).Key, coreadmin.SettledPrefix)
 		}
 	})
 	return has

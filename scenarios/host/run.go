@@ -16,11 +16,13 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/prod/api"
+	"nova/prod/auditor"
 	"nova/prod/budget"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/journal"
 	"nova/prod/s2"
 	"nova/prod/server"
+	"nova/prod/star"
 	"nova/prod/store"
 	"nova/prod/streams"
 )
@@ -40,7 +42,7 @@ func storesOf(buckets [core.Classes][]string) (all core.Stores) {
 // dials are those of a run: seconds instead of minutes and hours, and parts and
 // outputs small enough that a run sees more than one.
 func dials() core.Dials {
-	d := daemon.Brisk()
+	d := cluster.Brisk()
 	d.PartMin, d.PartMax, d.OutputCap, d.SizeTrigger = 2<<10, 8<<10, 64<<10, 4<<10
 	d.GCMinDead = 1 << 10
 	d.Shards, d.PollEvery = 1, 400
@@ -53,7 +55,7 @@ type run struct {
 	dials core.Dials
 	shape shape
 	bytes float64 // a second, that pass through each auditor at most
-	guard daemon.GuardMode
+	guard auditor.GuardMode
 	s     *stores
 	net   *network
 	s3    *door
@@ -88,7 +90,7 @@ type run struct {
 
 	throughCache atomic.Int64 // requests
 
-	memories []*daemon.Memory // of all processes; the lock of the stores guards it
+	memories []*cluster.Memory // of all processes; the lock of the stores guards it
 }
 
 // node is the place of one process: when that ends, another takes it.
@@ -97,9 +99,9 @@ type node struct {
 	class []core.Class // of a star: whose streams it serves
 	p     atomic.Pointer[process]
 	door  atomic.Pointer[door]
-	star  atomic.Pointer[daemon.Star] // that of the first class it serves
-	down  atomic.Bool                 // no process starts here
-	kill  chan fault                  // ends the process
+	star  atomic.Pointer[star.Star] // that of the first class it serves
+	down  atomic.Bool               // no process starts here
+	kill  chan fault                // ends the process
 
 	ends []*injection // of its processes, until the next has started; the lock of the stores guards it
 
@@ -113,7 +115,7 @@ type node struct {
 const openWithin = 5 * time.Second
 
 // config is how a process reaches the cluster.
-func (r *run) config(p *process) (c daemon.Config) {
+func (r *run) config(p *process) (c cluster.Config) {
 	if r.directory != nil {
 		defer func() { c.S3 = r.directory.configOf(p) }() // Without the lock, which the disk takes.
 	}
@@ -122,7 +124,7 @@ func (r *run) config(p *process) (c daemon.Config) {
 	if p.address = r.s.address; p.faults == nil {
 		p.faults = r.net.faultLog
 	}
-	c = daemon.Config{
+	c = cluster.Config{
 		Meta: r.s.database(r.net, p, r.s.address), Dials: r.dials, Buckets: r.shape.buckets,
 		Log: r.log.With("process", p.name), Clock: func() core.Ms { return now() + p.ahead }, Unprobed: r.shape.unprobed,
 		S3: store.Config{URL: "http://s3", AccessKey: "key", SecretKey: "secret"},
@@ -151,10 +153,10 @@ func (r *run) dialStore(ctx context.Context, p *process, address string) (net.Co
 }
 
 // open opens the cluster for a process, as long as it takes.
-func (r *run) open(ctx context.Context, p *process) *daemon.Cluster {
+func (r *run) open(ctx context.Context, p *process) *cluster.Cluster {
 	for ctx.Err() == nil {
 		within, cancel := context.WithTimeout(ctx, openWithin)
-		c, err := daemon.Open(within, r.config(p))
+		c, err := cluster.Open(within, r.config(p))
 		cancel()
 		if err == nil {
 			c.Journal, c.Memory = r.turns, r.newMemory()
@@ -177,7 +179,7 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 // keep runs a process at a node again and again, until ctx ends.
-func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, n *node, p *process, c *daemon.Cluster)) {
+func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, n *node, p *process, c *cluster.Cluster)) {
 	for life := 1; ctx.Err() == nil; life++ {
 		p := r.newProcess(n, life)
 		if c := r.open(ctx, p); c != nil {
@@ -201,7 +203,7 @@ func (r *run) newProcess(n *node, life int) *process {
 }
 
 // star is the life of a star's process.
-func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) {
+func (r *run) star(ctx context.Context, n *node, p *process, c *cluster.Cluster) {
 	others := api.StarTransport(nil).(*http.Transport)
 	others.DialContext = r.dialStars(p)
 	defer others.CloseIdleConnections()
@@ -213,10 +215,10 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 		name = backup.ReplaceableName + "-" + name
 	}
 	for _, class := range n.class {
-		roles.Stars = append(roles.Stars, daemon.StarConfig{ID: name + "-" + class.String(), Class: class, Batch: r.shape.batch})
+		roles.Stars = append(roles.Stars, star.Config{ID: name + "-" + class.String(), Class: class, Batch: r.shape.batch})
 	}
 	if r.shape.servers > 0 {
-		roles.Auditors = []daemon.AuditorConfig{r.auditorConfig(n.name)}
+		roles.Auditors = []auditor.Config{r.auditorConfig(n.name)}
 	}
 	roles.Listen = func(api *http.ServeMux) (string, error) {
 		d := newDoor(p)
@@ -246,9 +248,9 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *daemon.Cluster) 
 }
 
 // auditor is the life of an auditor's process.
-func (r *run) auditor(ctx context.Context, n *node, _ *process, c *daemon.Cluster) {
+func (r *run) auditor(ctx context.Context, n *node, _ *process, c *cluster.Cluster) {
 	parts := server.New(c.Log)
-	r.live(ctx, n, c, parts, server.Roles{Auditors: []daemon.AuditorConfig{r.auditorConfig(n.name)}})
+	r.live(ctx, n, c, parts, server.Roles{Auditors: []auditor.Config{r.auditorConfig(n.name)}})
 	for _, a := range parts.Auditors {
 		if err := a.Err(); err != nil && !r.refusesMetastore(err) {
 			r.s.blame("an auditor has ended: " + err.Error())
@@ -258,7 +260,7 @@ func (r *run) auditor(ctx context.Context, n *node, _ *process, c *daemon.Cluste
 
 // live runs a process until ctx ends, a part fails, or a fault ends it, perhaps during its start.
 // Unless it is killed, it ends in good order.
-func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *server.Process, roles server.Roles) {
+func (r *run) live(ctx context.Context, n *node, c *cluster.Cluster, parts *server.Process, roles server.Roles) {
 	life, stop := context.WithCancel(ctx)
 	var killed atomic.Bool
 	p := n.p.Load()
@@ -305,7 +307,7 @@ func (r *run) live(ctx context.Context, n *node, c *daemon.Cluster, parts *serve
 }
 
 // newMemory returns that of a process, which checkReturned will judge.
-func (r *run) newMemory() *daemon.Memory {
+func (r *run) newMemory() *cluster.Memory {
 	m := r.shape.memory()
 	r.s.locked(func() { r.memories = append(r.memories, m) })
 	return m

@@ -15,14 +15,14 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/server"
 )
 
 // launch is a process of nova serve before it begins.
 type launch struct {
 	*process
-	config *daemon.Config
+	config *cluster.Config
 	server *server.Server
 	exits  func(error) // expects that the process exits by itself; or nil
 }
@@ -175,7 +175,7 @@ func (d *deploys) mistakes() []mistake {
 		{"--lost-bucket", func(l *launch) {
 			l.config.Buckets[core.Express], l.server.Options.Lost = append(slices.Clone(l.config.Buckets[core.Express]), "gone"), []core.Store{"gone"}
 		}},
-		{"shards", func(l *launch) { l.config.Dials.Shards = daemon.Local().Shards }},
+		{"shards", func(l *launch) { l.config.Dials.Shards = cluster.Local().Shards }},
 		{"quota", func(l *launch) { l.config.EtcdQuota = 1 }},
 		{"lacks an ability", denying(func(r *http.Request) bool { return r.Method == http.MethodDelete || r.URL.Query().Has("delete") })},
 		{"permission to write", denying(func(r *http.Request) bool { return r.Method == http.MethodPut })},

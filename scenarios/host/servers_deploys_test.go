@@ -13,8 +13,9 @@ import (
 	"nova/core"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin"
 	"nova/prod/admin/verify"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/gate"
 	"nova/prod/store"
 )
@@ -125,10 +126,10 @@ func TestVerifyRefusesToJudgeWithoutABucket(t *testing.T) {
 	tier.Computing(t)
 	bubble(t, 1, func(l Life) Report {
 		return withAServer(l, func(d *deploys) {
-			forget := func(c *daemon.Config) { c.Buckets[core.Express] = c.Buckets[core.Standard] }
-			d.operate(forget, func(ctx context.Context, c *daemon.Cluster) {
-				_, unverified := daemon.Verify(ctx, c, verify.Options{})
-				for _, err := range []error{unverified, daemon.Scrub(ctx, c, daemon.ScrubOptions{}, new(daemon.Scrubbed))} {
+			forget := func(c *cluster.Config) { c.Buckets[core.Express] = c.Buckets[core.Standard] }
+			d.operate(forget, func(ctx context.Context, c *cluster.Cluster) {
+				_, unverified := admin.Verify(ctx, c, verify.Options{})
+				for _, err := range []error{unverified, admin.Scrub(ctx, c, admin.ScrubOptions{}, new(admin.Scrubbed))} {
 					if err == nil || !strings.Contains(err.Error(), "also has the bucket exp") {
 						t.Errorf("without the express bucket: %v", err)
 					}

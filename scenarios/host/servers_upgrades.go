@@ -10,7 +10,8 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/memstores"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/star"
 	"nova/prod/store"
 )
 
@@ -72,9 +73,9 @@ func (d *deploys) setFormat(at *metaAddress, v format.Version) {
 	ctx, p := context.Background(), &process{name: "earlier release"}
 	config := d.config(p)
 	config.Meta = d.s.database(d.net, p, at)
-	c := must(daemon.Open(ctx, config))
+	c := must(cluster.Open(ctx, config))
 	defer c.Close()
-	session, endpoint := must(daemon.NewSession(c, nil)), must(store.Connect(config.S3))
+	session, endpoint := must(star.NewSession(c, nil)), must(store.Connect(config.S3))
 	defer endpoint.Close()
 	m := c.Identity()
 	if m.Upgrade = (format.Upgrade{}); v > format.Format1 {

@@ -9,7 +9,7 @@ import (
 	"nova/internal/shipped"
 	"nova/prod/api"
 	"nova/prod/budget"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/star/ingest"
 )
 
@@ -123,8 +123,8 @@ func shrink[T int | int64](limit *T, to T) {
 }
 
 // memory is that of one process.
-func (s *shape) memory() *daemon.Memory {
-	m := daemon.NewMemory(cmp.Or(s.process, daemon.ProcessMemory))
+func (s *shape) memory() *cluster.Memory {
+	m := cluster.NewMemory(cmp.Or(s.process, cluster.ProcessMemory))
 	shrink(&m.Recent, s.recent)
 	shrink(&m.ReadCache, s.readCache)
 	pools := []**budget.Pool{&m.Reads, &m.Answers, &m.Requests}

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/star"
 )
 
 // writerFunc is an io.Writer.
@@ -36,8 +37,8 @@ func TestAStarEndsAfterItsPolls(t *testing.T) {
 				polled.Store(true)
 			}
 		}), nil))
-		c := must(daemon.Open(context.Background(), config))
-		star := must(daemon.StartStar(c, daemon.StarConfig{ID: "a-standard"}))
+		c := must(cluster.Open(context.Background(), config))
+		star := must(star.Start(c, star.Config{ID: "a-standard"}))
 		<-polling
 		if star.Kill(); !polled.Load() {
 			t.Error("the star has ended, and one of its polls still runs")

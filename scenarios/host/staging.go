@@ -4,7 +4,7 @@ import (
 	"sync"
 	"syscall"
 
-	"nova/prod/daemon"
+	"nova/prod/auditor"
 )
 
 // badDisk is a staging file in memory. Some of its writes fail, and some of its reads are wrong.
@@ -36,8 +36,8 @@ func (d *badDisk) ReadAt(b []byte, off int64) (int, error) {
 func (*badDisk) Close() error { return nil }
 
 // auditorConfig gives the auditors of some runs a fetch cache that holds only a few slots.
-func (r *run) auditorConfig(name string) daemon.AuditorConfig {
-	c := daemon.AuditorConfig{ID: name, Cache: 8 << 20, BytesPerSecond: r.bytes, Guard: r.guard}
+func (r *run) auditorConfig(name string) auditor.Config {
+	c := auditor.Config{ID: name, Cache: 8 << 20, BytesPerSecond: r.bytes, Guard: r.guard}
 	if r.shape.staging {
 		disk := &badDisk{}
 		c.Cache, c.StagingFile, c.StagingBytes = 16<<10, disk, int64(len(disk.bytes))

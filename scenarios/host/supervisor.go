@@ -12,11 +12,12 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/gate"
 	"nova/prod/meta"
+	"nova/prod/restore"
 	"nova/prod/server"
 	"nova/sim/world"
 )
@@ -213,7 +214,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	r.engine.describe(&config, r.shape.takesOver)
 	server := server.Server{
 		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: !r.shape.takesOver, Log: config.Log,
-		Options: daemon.RestoreOptions{IssuedTokens: r.leftInUnit()},
+		Options: restore.Options{IssuedTokens: r.leftInUnit()},
 		CheckFiles: func() (err error) {
 			if p.tokensFile != "" {
 				_, err = api.ReadTokens(p.tokensFile, config.Log)
@@ -223,10 +224,10 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 		Connect: func(context.Context) (server.Connection, error) {
 			return server.Connection{Config: config, Name: "the database", Place: database, Close: func() {}}, nil
 		},
-		RunRestore: func(ctx context.Context, c daemon.Config, o daemon.RestoreOptions) error {
+		RunRestore: func(ctx context.Context, c cluster.Config, o restore.Options) error {
 			return r.runRestore(ctx, n, c, o)
 		},
-		Serve: func(_ context.Context, c *daemon.Cluster) error {
+		Serve: func(_ context.Context, c *cluster.Cluster) error {
 			c.Journal, c.Memory = r.turns, r.newMemory()
 			p.waits.Store(nil)
 			p.runs.Store(true)
@@ -262,18 +263,18 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 }
 
 // runRestore lets r.strikesRestorer hit a server that has begun its generation.
-func (r *run) runRestore(ctx context.Context, n *node, c daemon.Config, o daemon.RestoreOptions) error {
+func (r *run) runRestore(ctx context.Context, n *node, c cluster.Config, o restore.Options) error {
 	progress, p := o.Progress, n.p.Load()
 	defer p.restores.Store(0)
-	o.Progress = func(report restore.Report) {
+	o.Progress = func(report corerestore.Report) {
 		p.restores.Store(report.Generation)
-		if progress(report); report.Phase == restore.Waiting {
+		if progress(report); report.Phase == corerestore.Waiting {
 			if strike := r.strikesRestorer.Swap(nil); strike != nil {
 				(*strike)(n)
 			}
 		}
 	}
-	report, err := daemon.Restore(ctx, c, o)
+	report, err := restore.Restore(ctx, c, o)
 	r.checkOwnBucket(&report)
 	c.Log.Info("a restore has ended", "generation", report.Generation, "err", err)
 	if len(report.Losses) > 0 || err != nil && strings.Contains(err.Error(), "--accept-loss") {

@@ -14,10 +14,11 @@ import (
 	"nova/core/backup"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/testkit/memstores"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/s2"
 	"nova/prod/transfer"
 )
@@ -156,7 +157,7 @@ func (o *tenantsUndo) command(to string, p *process) *transfer.Recovery {
 		Config: o.r.config(p), At: o.at, Prefix: prefix, HoldFor: time.Minute,
 		From: transfer.Name{Basin: tenantsBasin, Stream: tenantsStream}, To: transfer.Name{Basin: tenantsBasin, Stream: to},
 		Connect:   func(options ...client.Option) (*client.Client, error) { return o.connect(as, options...) },
-		OnPhase:   func(restore.Phase) {},
+		OnPhase:   func(corerestore.Phase) {},
 		OnWarning: func(text string) { o.r.log.Info("a tenant's recovery warns", "text", text) },
 		OnCreated: func(transfer.Name) {
 			o.startProducer()
@@ -194,7 +195,7 @@ func (o *tenantsUndo) abandonOne() (held bool) {
 	if command.HoldFor > time.Minute {
 		o.eventually("auditors delete a hold of a year", func() bool {
 			time.Sleep(time.Second)
-			return !slices.ContainsFunc(o.holds(), func(h daemon.Held) bool { return h.Until > now()+backup.LongestHold })
+			return !slices.ContainsFunc(o.holds(), func(h restore.Held) bool { return h.Until > now()+backup.LongestHold })
 		})
 	}
 	return true
@@ -256,14 +257,14 @@ func (o *tenantsUndo) judgeRecords() {
 }
 
 // holds returns those of the tenants' basin.
-func (o *tenantsUndo) holds() (own []daemon.Held) {
+func (o *tenantsUndo) holds() (own []restore.Held) {
 	o.eventually("the holds are listed", func() bool {
-		buckets, err := daemon.OpenBackups(context.Background(), o.r.config(&process{name: "ls"}), "")
+		buckets, err := cluster.OpenBackups(context.Background(), o.r.config(&process{name: "ls"}), "")
 		if err != nil {
 			return false
 		}
 		defer buckets.Close()
-		all, err := daemon.Holds(context.Background(), buckets)
+		all, err := restore.Holds(context.Background(), buckets)
 		for _, h := range all {
 			if h.Basin == tenantsBasin {
 				own = append(own, h)

@@ -12,11 +12,12 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/law"
-	"nova/core/restore"
+	corerestore "nova/core/restore"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/prod/s2"
 	"nova/prod/server"
 	"nova/sim/checks"
@@ -115,13 +116,13 @@ func TestAHeldTimeOutlastsTheBackupThatWasRead(t *testing.T) {
 	bubble(t, 1, func(l Life) Report {
 		r, ctx := l.begin(), context.Background()
 		time.Sleep(100 * time.Millisecond)
-		var o daemon.RestoreOptions
+		var o restore.Options
 		var held keys.Backup
-		o.Until, o.Progress = now(), func(p restore.Report) { held = p.Backup }
-		first := must(daemon.OpenPast(ctx, r.config(&process{name: "first"}), o, daemon.Hold{For: time.Minute}))
+		o.Until, o.Progress = now(), func(p corerestore.Report) { held = p.Backup }
+		first := must(restore.OpenPast(ctx, r.config(&process{name: "first"}), o, restore.Hold{For: time.Minute}))
 		var stalled atomic.Bool
-		o.Progress = func(p restore.Report) {
-			if p.Phase == restore.Finished && p.Backup != held && !stalled.Swap(true) {
+		o.Progress = func(p corerestore.Report) {
+			if p.Phase == corerestore.Finished && p.Backup != held && !stalled.Swap(true) {
 				time.Sleep(3 * time.Duration(r.dials.ReadGrace) * time.Millisecond)
 			}
 		}
@@ -131,7 +132,7 @@ func TestAHeldTimeOutlastsTheBackupThatWasRead(t *testing.T) {
 				q.Key += "-absent"
 			}
 		})))
-		second, err := daemon.OpenPast(ctx, r.config(p), o, daemon.Hold{})
+		second, err := restore.OpenPast(ctx, r.config(p), o, restore.Hold{})
 		if err == nil {
 			second.Close()
 		}
@@ -145,13 +146,13 @@ func TestAHeldTimeOutlastsTheBackupThatWasRead(t *testing.T) {
 }
 
 func (r *run) backupsOf(t *testing.T) int {
-	on, err := daemon.OpenBackups(context.Background(), r.config(&process{name: "ls"}), "")
+	on, err := cluster.OpenBackups(context.Background(), r.config(&process{name: "ls"}), "")
 	if err != nil {
 		t.Error(err)
 		return 0
 	}
 	defer on.Close()
-	all, _ := daemon.Backups(context.Background(), on) // After an error there are too few.
+	all, _ := restore.Backups(context.Background(), on) // After an error there are too few.
 	return len(all)
 }
 
@@ -159,9 +160,9 @@ func (r *run) backupsOf(t *testing.T) int {
 func (r *run) readPast(in, name string, at core.Ms) (records []s2.SequencedRecord, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	var o daemon.RestoreOptions
+	var o restore.Options
 	o.Until = at
-	past, err := daemon.OpenPast(ctx, r.config(&process{name: "recover"}), o, daemon.Hold{})
+	past, err := restore.OpenPast(ctx, r.config(&process{name: "recover"}), o, restore.Hold{})
 	if err != nil {
 		return nil, err
 	}

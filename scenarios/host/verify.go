@@ -11,21 +11,23 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/plan"
+	"nova/prod/admin"
 	"nova/prod/admin/verify"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
+	"nova/prod/restore"
 	"nova/sim/world"
 )
 
 // verify requires that nova verify agrees with the judge: on the stores as the run has left them, and
 // in some seeds also after a loss. No process may run.
 func (r *run) verify() {
-	r.operate(func(c *daemon.Config) { c.Unprobed = true }, func(ctx context.Context, c *daemon.Cluster) {
+	r.operate(func(c *cluster.Config) { c.Unprobed = true }, func(ctx context.Context, c *cluster.Cluster) {
 		r.compareVerdicts(ctx, c)
-		var found daemon.Scrubbed
-		if err := daemon.Scrub(ctx, c, daemon.ScrubOptions{}, &found); err != nil || !found.Intact() {
+		var found admin.Scrubbed
+		if err := admin.Scrub(ctx, c, admin.ScrubOptions{}, &found); err != nil || !found.Intact() {
 			r.s.blame(fmt.Sprintf("nothing is lost, and a scrub finds %+v: %v", found, err))
 		}
-		if got, err := daemon.VerifyBackups(ctx, c.Buckets); err != nil || len(got.Problems) > 0 {
+		if got, err := restore.VerifyBackups(ctx, c.Buckets); err != nil || len(got.Problems) > 0 {
 			r.s.blame(fmt.Sprintf("the backups have problems: %q, %v", got.Problems, err))
 		}
 		if r.rng.IntN(2) == 0 && !r.net.allows(noLossToVerify, r.lossAccepted || r.directory != nil) {
@@ -34,8 +36,8 @@ func (r *run) verify() {
 	})
 }
 
-func (r *run) compareVerdicts(ctx context.Context, c *daemon.Cluster) {
-	got, err := daemon.Verify(ctx, c, verify.Options{Again: time.Millisecond})
+func (r *run) compareVerdicts(ctx context.Context, c *cluster.Cluster) {
+	got, err := admin.Verify(ctx, c, verify.Options{Again: time.Millisecond})
 	r.s.locked(func() {
 		all, snapshot := storesOf(r.shape.buckets), r.s.snapshot()
 		want := law.JudgeOf(snapshot, &r.dials, &all, r.s.world.Checksum).Check()
@@ -47,7 +49,7 @@ func (r *run) compareVerdicts(ctx context.Context, c *daemon.Cluster) {
 }
 
 // verifyALoss removes a ref, or removes or damages a settled object that it names.
-func (r *run) verifyALoss(ctx context.Context, c *daemon.Cluster) {
+func (r *run) verifyALoss(ctx context.Context, c *cluster.Cluster) {
 	var live []settledEntry
 	r.s.locked(func() { live = r.told.liveEntries() })
 	if len(live) == 0 {
@@ -77,8 +79,8 @@ func (r *run) verifyALoss(ctx context.Context, c *daemon.Cluster) {
 	if r.compareVerdicts(ctx, c); harm == 0 {
 		return
 	}
-	var found daemon.Scrubbed
-	if err := daemon.Scrub(ctx, c, daemon.ScrubOptions{}, &found); err != nil || found.Intact() || len(found.Missing) == 0 {
+	var found admin.Scrubbed
+	if err := admin.Scrub(ctx, c, admin.ScrubOptions{}, &found); err != nil || found.Intact() || len(found.Missing) == 0 {
 		r.s.blame(fmt.Sprintf("%s is lost or damaged, and a scrub finds %+v: %v", e.object, found, err))
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"nova/core/format"
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/store"
 )
 
@@ -41,7 +41,7 @@ func TestAClusterThatIsAdoptedDuringItsWithdrawalStays(t *testing.T) {
 			}
 		})))
 		config, _ := d.restoreInto(maker)
-		if _, err := daemon.Init(ctx, config, daemon.InitOptions{Name: home}); !errors.Is(err, daemon.ErrOnlyInBucket) || d.topics == nil {
+		if _, err := cluster.Init(ctx, config, cluster.InitOptions{Name: home}); !errors.Is(err, cluster.ErrOnlyInBucket) || d.topics == nil {
 			t.Errorf("the maker ends with %v, and the takeover has %d streams", err, len(d.topics))
 		}
 		time.Sleep(time.Minute) // Until the server has checked its buckets.

@@ -18,7 +18,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/admin"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
@@ -153,10 +153,10 @@ func (h *harmed) slotsOfNoHeldBatch() (slots []string) {
 }
 
 // listed returns the records that nova lost ls lists.
-func (h *harmed) listed() map[fleet.Place]*daemon.MissingRange {
-	var ranges []daemon.MissingRange
+func (h *harmed) listed() map[fleet.Place]*admin.MissingRange {
+	var ranges []admin.MissingRange
 	h.must(json.Unmarshal([]byte(h.run(true, "", append([]string{"lost", "ls", "--json"}, h.flags...)...)), &ranges))
-	places := map[fleet.Place]*daemon.MissingRange{}
+	places := map[fleet.Place]*admin.MissingRange{}
 	for _, m := range ranges {
 		for seq := m.First; seq <= m.Last && m.Stream != ""; seq++ {
 			places[fleet.Place{Stream: m.Name, SeqNum: seq}] = &m

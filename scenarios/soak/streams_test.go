@@ -10,7 +10,7 @@ import (
 
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
 )
@@ -20,7 +20,7 @@ var (
 	rate      = flag.Int("rate", 1000, "appends a second, over all streams")
 	duration  = flag.Duration("for", 20*time.Minute, "length of the load; without an auditor, the timeout of each phase")
 	quotaMiB  = flag.Int64("quota-mib", 64, "quota of etcd")
-	memoryMiB = flag.Int64("memory-mib", daemon.ProcessMemory>>20, "memory of the star under load")
+	memoryMiB = flag.Int64("memory-mib", cluster.ProcessMemory>>20, "memory of the star under load")
 	period    = flag.Duration("progress", 30*time.Second, "time between progress lines")
 	profiles  = flag.String("profiles", "", "directory for a CPU profile of each process under load, in each period")
 )
@@ -158,7 +158,7 @@ func (r *loadRun) expectIntact() {
 	for i, p := range r.processes {
 		bound := *memoryMiB
 		if i > 0 { // Only the star is given the flag.
-			bound = daemon.ProcessMemory >> 20
+			bound = cluster.ProcessMemory >> 20
 		}
 		r.expect(p.PeakMiB() < bound, "%s stays under %d MiB: %d", p.Name, bound, p.PeakMiB())
 	}

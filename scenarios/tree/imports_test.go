@@ -284,10 +284,10 @@ func TestTheTableRefuses(t *testing.T) {
 		{"cmd/nova", "nova/sim", false, false},
 		{"internal/format0", "nova/prod/s2", false, true},
 		{"prod/datadir", "nova/prod/meta/etcd", true, true},
-		{"prod/daemon", "nova/internal/testkit/memstores", true, false},
+		{"prod/cluster", "nova/internal/testkit/memstores", true, false},
 		{"cmd/nova", "nova/internal/testkit/memstores", false, true},
 		{"cmd/internal/servercmd", "nova/internal/testkit/poll", false, true},
-		{"prod/daemon", "nova/prod/transfer", false, true},
+		{"prod/cluster", "nova/prod/transfer", false, true},
 		{"elsewhere", "fmt", false, true},
 	} {
 		if why := judge(c.pkg, c.imported, c.test); (why != "") != c.refused {

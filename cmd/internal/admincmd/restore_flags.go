@@ -12,7 +12,7 @@ import (
 	"nova/cmd/internal/cmdio"
 	"nova/core/mirror"
 	"nova/internal/human"
-	"nova/prod/daemon"
+	"nova/prod/restore"
 )
 
 const AboutAcceptLoss = "finish a restore although the buckets lack something that may have been acknowledged"
@@ -39,33 +39,33 @@ func (v tokensValue) Set(text string) error {
 }
 
 // RegisterServersAcceptLoss adds the --accept-loss of nova serve, which may also name a generation.
-func RegisterServersAcceptLoss(c *cobra.Command, o *daemon.RestoreOptions) {
+func RegisterServersAcceptLoss(c *cobra.Command, o *restore.Options) {
 	f := c.Flags().VarPF(consentValue{o}, "accept-loss", "",
 		AboutAcceptLoss+"; it counts for one loss, and the refusal of a later one names the `value` that accepts it")
 	f.NoOptDefVal = "true"
 	cmdio.MarkDestructive(c, "accept-loss")
 }
 
-type consentValue struct{ o *daemon.RestoreOptions }
+type consentValue struct{ o *restore.Options }
 
 func (consentValue) Type() string { return "consent" }
 
 func (v consentValue) String() string {
 	if v.o.AcceptLossOf != 0 {
-		return fmt.Sprint(daemon.GenerationWord, v.o.AcceptLossOf)
+		return fmt.Sprint(restore.GenerationWord, v.o.AcceptLossOf)
 	}
 	return strconv.FormatBool(v.o.AcceptLoss)
 }
 
 func (v consentValue) Set(text string) error {
-	digits, isNamed := strings.CutPrefix(human.Clean(text), daemon.GenerationWord)
+	digits, isNamed := strings.CutPrefix(human.Clean(text), restore.GenerationWord)
 	if generation, err := strconv.ParseUint(digits, 10, 32); isNamed && err == nil && generation > 0 {
 		v.o.AcceptLoss, v.o.AcceptLossOf = false, uint32(generation)
 		return nil
 	}
 	on, err := cli.ParseSwitch(text)
 	if err != nil {
-		return fmt.Errorf("give no value, or the one that a refused restore has named, such as %s2", daemon.GenerationWord)
+		return fmt.Errorf("give no value, or the one that a refused restore has named, such as %s2", restore.GenerationWord)
 	}
 	v.o.AcceptLoss, v.o.AcceptLossOf = on, 0
 	return nil

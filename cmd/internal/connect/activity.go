@@ -8,7 +8,7 @@ import (
 	"nova/cmd/internal/cmdio"
 	"nova/core/format"
 	copies "nova/core/mirror"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/datadir"
 	"nova/prod/mirror"
 )
@@ -68,5 +68,5 @@ func (c *ClusterFlags) Progress(ctx context.Context, of format.Cluster) (copies.
 		return copies.Progress{}, err
 	}
 	defer func() { _ = done() }() // It was only read.
-	return daemon.ReadProgress(ctx, db, of)
+	return cluster.ReadProgress(ctx, db, of)
 }

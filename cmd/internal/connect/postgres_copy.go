@@ -10,14 +10,15 @@ import (
 
 	"nova/core"
 	"nova/core/format"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/gate"
 	"nova/prod/meta/postgres"
+	"nova/prod/restore"
 )
 
 // RefuseCopy lets a database pass that has not moved, that running processes use, as after a failover, or
 // whose cluster runs nowhere.
-func (p *PostgresFlags) RefuseCopy(ctx context.Context, cfg daemon.Config) error {
+func (p *PostgresFlags) RefuseCopy(ctx context.Context, cfg cluster.Config) error {
 	db := p.DB
 	moved, err := db.HasMoved(ctx)
 	if err != nil {
@@ -48,11 +49,11 @@ func markPlace(ctx context.Context, db *postgres.Database, log *slog.Logger) {
 	}
 }
 
-func refuseIfRunningElsewhere(ctx context.Context, cfg daemon.Config, db *postgres.Database, m format.Membership) error {
-	if err := daemon.CheckBucket(ctx, cfg, m, ""); err != nil {
+func refuseIfRunningElsewhere(ctx context.Context, cfg cluster.Config, db *postgres.Database, m format.Membership) error {
+	if err := cluster.CheckBucket(ctx, cfg, m, ""); err != nil {
 		return err
 	}
-	if err := daemon.CheckMetastore(ctx, cfg); errors.Is(err, gate.ErrSetBack) || errors.Is(err, gate.ErrSuperseded) {
+	if err := cluster.CheckMetastore(ctx, cfg); errors.Is(err, gate.ErrSetBack) || errors.Is(err, gate.ErrSuperseded) {
 		return err // An outdated database need not wait for its refusal.
 	}
 	cfg.Log.Warn("the database may have been copied or moved: asking through the bucket whether the cluster runs on another")
@@ -68,10 +69,10 @@ func refuseIfRunningElsewhere(ctx context.Context, cfg daemon.Config, db *postgr
 }
 
 // findRunning asks in the first standard bucket that takes the question, so that a lost one prevents no start.
-func findRunning(ctx context.Context, cfg daemon.Config, m format.Membership) (_ []string, failed error) {
+func findRunning(ctx context.Context, cfg cluster.Config, m format.Membership) (_ []string, failed error) {
 	for _, bucket := range cfg.Buckets[core.Standard] {
 		cfg.Buckets[core.Standard] = []string{bucket}
-		running, err := daemon.FindRunning(ctx, cfg, m)
+		running, err := restore.FindRunning(ctx, cfg, m)
 		if err == nil {
 			return running, nil
 		}

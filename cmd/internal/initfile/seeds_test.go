@@ -19,8 +19,9 @@ import (
 	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/steptest"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/store"
 	"nova/prod/streams"
 )
@@ -40,26 +41,26 @@ func must(t failer, err error) {
 }
 
 // newCluster opens a new cluster on stores in memory.
-func newCluster(t failer, call memstores.Caller) *daemon.Cluster {
+func newCluster(t failer, call memstores.Caller) *cluster.Cluster {
 	dials := shipped.Dials()
 	dials.Shards = 1
-	config := daemon.Config{
+	config := cluster.Config{
 		Meta: memstores.NewTable(&dials, call), Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
 		Buckets: [core.Classes][]string{{"std"}, {"std"}},
 		S3:      store.Config{Backend: &memstores.Directory{Name: "std", Call: call, Objects: map[string]string{}}},
 	}
-	_, err := daemon.Init(t.Context(), config, daemon.InitOptions{Name: "test"})
+	_, err := cluster.Init(t.Context(), config, cluster.InitOptions{Name: "test"})
 	must(t, err)
-	cluster, err := daemon.Open(t.Context(), config)
+	cluster, err := cluster.Open(t.Context(), config)
 	must(t, err)
 	return cluster
 }
 
 // newService returns the service of a server that has just started. star may be nil.
-func newService(t failer, cluster *daemon.Cluster, star *daemon.Star) (_ *streams.Service, stop func()) {
-	session, err := daemon.NewSession(cluster, nil)
+func newService(t failer, cluster *cluster.Cluster, s *star.Star) (_ *streams.Service, stop func()) {
+	session, err := star.NewSession(cluster, nil)
 	must(t, err)
-	service := streams.New(session, func(c core.Class) *daemon.Star { return [core.Classes]*daemon.Star{core.Standard: star}[c] })
+	service := streams.New(session, func(c core.Class) *star.Star { return [core.Classes]*star.Star{core.Standard: s}[c] })
 	return service, func() { must(t, session.Close(t.Context())) }
 }
 
@@ -72,7 +73,7 @@ func TestARestartDropsNoRecord(t *testing.T) {
 			return effect(), nil
 		})
 		defer cluster.Close()
-		star, err := daemon.StartStar(cluster, daemon.StarConfig{ID: "star", URL: "http://star"})
+		star, err := star.Start(cluster, star.Config{ID: "star", URL: "http://star"})
 		must(t, err)
 		defer star.Kill()
 		ctx, at := t.Context(), api.Address{Basin: someBasin, Stream: "s"}
@@ -176,7 +177,7 @@ const ofBasin = ""
 
 type restartSeed struct {
 	*steptest.Case
-	cluster *daemon.Cluster
+	cluster *cluster.Cluster
 	client  *streams.Service
 	file    map[string]declared
 	exists  map[string]policy

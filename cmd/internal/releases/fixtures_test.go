@@ -96,7 +96,7 @@ func testFixture(t *testing.T, nova novabin.Binary, name string) {
 // testRestore rebuilds the metastore from the backups, change log and slots that a release wrote.
 func testRestore(t *testing.T, nova novabin.Binary, name string) {
 	dir, m := unpack(t, name)
-	restore(t, nova, name, dir, m)
+	restoreFixture(t, nova, name, dir, m)
 }
 
 // testCopyContinues brings a release's backup copy up to date, and restores it.
@@ -107,10 +107,10 @@ func testCopyContinues(t *testing.T, nova novabin.Binary) {
 	d := serverOf(t, original, dir)(nova)
 	output(t, d.operate("backup", "copy", "--to", dataOf(backupCopy, copied)))
 	d.child.Kill()
-	restore(t, nova, backupCopy, copied, m)
+	restoreFixture(t, nova, backupCopy, copied, m)
 }
 
-func restore(t *testing.T, nova novabin.Binary, name, dir string, m *manifest) {
+func restoreFixture(t *testing.T, nova novabin.Binary, name, dir string, m *manifest) {
 	must(t, os.RemoveAll(filepath.Join(dataOf(name, dir), "etcd")))
 	must(t, os.RemoveAll(filepath.Join(dir, dumpFile)))
 	flags := []string{"--restore", "--tokens", filepath.Join(dir, tokensFile)}

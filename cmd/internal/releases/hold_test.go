@@ -10,7 +10,7 @@ import (
 
 	"nova/core/keys"
 	"nova/internal/testkit/novabin"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 )
 
 // withHold is a fixture whose stream was deleted several undo windows before its last backup.
@@ -30,7 +30,7 @@ func writeHold(t *testing.T) {
 	w.verb(held, "delete")
 	recovery := w.operate("stream", "recover", held.Name, "--at", w.HeldAt, "--to", taken.Name, "--server", w.url)
 	refused(t, recovery, "To recover under a new name")
-	time.Sleep(4 * time.Duration(daemon.Local().ReadGrace) * time.Millisecond)
+	time.Sleep(4 * time.Duration(cluster.Local().ReadGrace) * time.Millisecond)
 	output(t, w.operate("backup", "now"))
 	must(t, w.child.End(syscall.SIGTERM))
 	pack(t, withHold, dir, w.manifest)

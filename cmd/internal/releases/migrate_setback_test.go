@@ -14,9 +14,9 @@ import (
 	"nova/cmd/internal/upgrade"
 	"nova/core"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
 	"nova/prod/gate"
 	"nova/prod/meta/etcd"
+	"nova/prod/restore"
 )
 
 // withPrefix returns the fixture with the same buckets and another metastore.
@@ -45,7 +45,7 @@ func (f *fixture) checkRestorable(refusal error) {
 	id, _, _ := strings.Cut(advice, ",")
 	f = f.withPrefix("/restored/")
 	left := oldObjects(f.t, f.dir)
-	_, err := daemon.Restore(f.t.Context(), f.config, daemon.RestoreOptions{Cluster: id})
+	_, err := restore.Restore(f.t.Context(), f.config, restore.Options{Cluster: id})
 	must(f.t, err)
 	must(f.t, f.upgrade())
 	for _, file := range left {

@@ -27,7 +27,7 @@ import (
 	"nova/core/keys"
 	"nova/core/serve"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/meta"
 	"nova/prod/star/records"
 )
@@ -145,11 +145,11 @@ func TestAStalledMigrationFinishes(t *testing.T) {
 
 // checkRefused requires that nothing shows the cluster as empty.
 func (f *fixture) checkRefused() {
-	_, open := daemon.Open(f.t.Context(), f.config)
-	_, look := daemon.OpenMetastore(f.t.Context(), f.config.Meta, f.config.Dials, f.config.Log)
-	_, init := daemon.Init(f.t.Context(), f.config, daemon.InitOptions{Name: upgrade.LocalName})
+	_, open := cluster.Open(f.t.Context(), f.config)
+	_, look := cluster.OpenMetastore(f.t.Context(), f.config.Meta, f.config.Dials, f.config.Log)
+	_, init := cluster.Init(f.t.Context(), f.config, cluster.InitOptions{Name: upgrade.LocalName})
 	for _, err := range []error{open, look, init} {
-		if !errors.Is(err, daemon.ErrFormat0) {
+		if !errors.Is(err, cluster.ErrFormat0) {
 			f.t.Errorf("format 0 is not recognised: %v", err)
 		}
 	}

@@ -12,12 +12,14 @@ import (
 	"nova/cmd/internal/upgrade"
 	"nova/cmd/nova/demo"
 	"nova/internal/format0"
+	"nova/prod/admin"
 	"nova/prod/admin/verify"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/datadir"
 	"nova/prod/embedded"
 	"nova/prod/meta/pebble"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -27,7 +29,7 @@ type fixture struct {
 	t      *testing.T
 	dir    string
 	stack  *embedded.Stack
-	config daemon.Config
+	config cluster.Config
 }
 
 func openFixture(t *testing.T, name string) *fixture {
@@ -41,7 +43,7 @@ func openFixture(t *testing.T, name string) *fixture {
 	f.stack, err = embedded.Start(t.Context(), embedded.Config{Dir: f.dir, NoFsync: true})
 	must(t, err)
 	t.Cleanup(func() { must(t, f.stack.Close()) })
-	f.config = demo.LocalConfig(f.stack, daemon.Local(), slog.New(slog.DiscardHandler))
+	f.config = demo.LocalConfig(f.stack, cluster.Local(), slog.New(slog.DiscardHandler))
 	f.expireLeases()
 	if engine == datadir.WithPebble {
 		f.config.Meta = openPebble(t, datadir.PebbleDir(dataOf(name, f.dir)))
@@ -51,7 +53,7 @@ func openFixture(t *testing.T, name string) *fixture {
 
 func openPebble(t *testing.T, dir string) *pebble.Database {
 	db, err := pebble.Open(pebble.Config{
-		Dir: dir, MemoryBytes: 8 << 20, History: datadir.KeepHistory, Quota: 1 << 30, Now: daemon.WallClock(),
+		Dir: dir, MemoryBytes: 8 << 20, History: datadir.KeepHistory, Quota: 1 << 30, Now: cluster.WallClock(),
 		Exit: func(err error) { panic(err) },
 	})
 	must(t, err)
@@ -74,23 +76,23 @@ func (f *fixture) put(key, value string) {
 }
 
 func (f *fixture) options() upgrade.Options {
-	return upgrade.Options{UpgradeOptions: daemon.UpgradeOptions{Offline: true, Report: func(string) {}}}
+	return upgrade.Options{UpgradeOptions: admin.UpgradeOptions{Offline: true, Report: func(string) {}}}
 }
 
 func (f *fixture) upgrade() error { return upgrade.Run(f.t.Context(), f.config, f.options()) }
 
-func (f *fixture) open() (*daemon.Cluster, *daemon.Session) {
+func (f *fixture) open() (*cluster.Cluster, *star.Session) {
 	config := f.config
 	config.ReadOnly = true
-	c, err := daemon.Open(f.t.Context(), config)
+	c, err := cluster.Open(f.t.Context(), config)
 	must(f.t, err)
-	s, err := daemon.NewSession(c, nil)
+	s, err := star.NewSession(c, nil)
 	must(f.t, err)
 	f.t.Cleanup(func() { must(f.t, s.Close(context.Background())); c.Close() })
 	return c, s
 }
 
-func (f *fixture) read(session *daemon.Session, s *stream) (got []s2.SequencedRecord, err error) {
+func (f *fixture) read(session *star.Session, s *stream) (got []s2.SequencedRecord, err error) {
 	id, err := session.Lookup(f.t.Context(), format0.Basin(s.Bucket), s.Name)
 	must(f.t, err)
 	_, err = session.Read(f.t.Context(), id, s.First, 0, func(r *records.Record) error { got = append(got, r.Decode()); return nil })
@@ -105,7 +107,7 @@ func (f *fixture) checkMigrated() {
 		must(f.t, err)
 		s.check(f.t, got)
 	}
-	v, err := daemon.Verify(f.t.Context(), c, verify.Options{})
+	v, err := admin.Verify(f.t.Context(), c, verify.Options{})
 	must(f.t, err)
 	if old := oldObjects(f.t, f.dir); !v.OK || old != nil || !c.Identity().IsCurrent() {
 		f.t.Errorf("violations %v, old objects %q, %+v", v.Breaches, old, c.Identity().Upgrade)

@@ -11,7 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/meta/etcd"
 	"nova/prod/status"
 )
@@ -42,7 +42,7 @@ func TestTheSwitch(t *testing.T) {
 	}
 	refusesToServe := func(want string) {
 		t.Helper()
-		_, err := daemon.Open(t.Context(), f.config)
+		_, err := cluster.Open(t.Context(), f.config)
 		fails(err, want+", and this release serves only")
 		f.checkStatus(want + ", which this release does not serve")
 	}
@@ -80,7 +80,7 @@ func TestTheSwitch(t *testing.T) {
 	later := running.Identity()
 	later.Upgrade.To++
 	f.put(keys.ClusterKey, later.Encode())
-	if _, err := daemon.Open(t.Context(), f.config); !errors.Is(err, daemon.ErrUnknownFormat) || !errors.Is(running.WatchFormat(), daemon.ErrUnknownFormat) {
+	if _, err := cluster.Open(t.Context(), f.config); !errors.Is(err, cluster.ErrUnknownFormat) || !errors.Is(running.WatchFormat(), cluster.ErrUnknownFormat) {
 		t.Errorf("on a later format: %v", err)
 	}
 }

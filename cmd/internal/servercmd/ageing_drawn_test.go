@@ -14,8 +14,10 @@ import (
 	"nova/core/keys"
 	"nova/internal/testkit/loads"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin"
 	"nova/prod/admin/verify"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/s2"
 )
 
@@ -33,7 +35,7 @@ func TestDrawnLoads(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := runLoad(t, load, scale)
 			s.report()
-			if verdict, err := daemon.Verify(t.Context(), s.on, verify.Options{}); err != nil || !verdict.OK {
+			if verdict, err := admin.Verify(t.Context(), s.on, verify.Options{}); err != nil || !verdict.OK {
 				t.Errorf("nova verify finds %v: %v", verdict.Breaches, err)
 			}
 		})
@@ -158,7 +160,7 @@ func runLoad(t *testing.T, load *loads.Load, scale int64) loadedServer {
 	})
 	dials := a.config.Dials
 	dials.StagedBytes = max(a.flags.auditor.StagingBytes, a.flags.auditor.Cache/2)
-	s, began := loadedServer{a, loads.NewJudge(load, dials)}, daemon.WallClock()
+	s, began := loadedServer{a, loads.NewJudge(load, dials)}, cluster.WallClock()
 	s.judge.FetchCache = a.flags.auditor.Cache
 	for _, step := range load.Steps() {
 		s.sampleUntil(began + step.At)
@@ -171,7 +173,7 @@ func runLoad(t *testing.T, load *loads.Load, scale int64) loadedServer {
 // sampleUntil lets time pass, and has the judge sample the stores at every poll.
 func (s loadedServer) sampleUntil(end core.Ms) {
 	poll := s.config.Dials.PollEvery
-	for now := daemon.WallClock(); now < end; now = daemon.WallClock() {
+	for now := cluster.WallClock(); now < end; now = cluster.WallClock() {
 		next := now/poll*poll + poll
 		time.Sleep(time.Duration(min(next, end)-now) * time.Millisecond)
 		if next <= end {
@@ -190,10 +192,10 @@ func (s loadedServer) perform(step *loads.Step) {
 		s.stop()
 		s.start()
 	case loads.Pause:
-		_, err := daemon.PauseDuties(s.Context(), s.on.Metadata, aDay, "a drawn load", queues...)
+		_, err := auditor.PauseDuties(s.Context(), s.on.Metadata, aDay, "a drawn load", queues...)
 		s.must(err)
 	case loads.Resume:
-		s.must(daemon.ResumeDuties(s.Context(), s.on.Metadata, queues...))
+		s.must(auditor.ResumeDuties(s.Context(), s.on.Metadata, queues...))
 	default:
 		var clients sync.WaitGroup
 		for _, stream := range step.Streams {
@@ -208,7 +210,7 @@ func (s loadedServer) perform(step *loads.Step) {
 	if s.Failed() {
 		s.FailNow()
 	}
-	s.judge.Done(step, daemon.WallClock())
+	s.judge.Done(step, cluster.WallClock())
 }
 
 func (s loadedServer) request(step *loads.Step, stream *loads.Stream) (err error) {
@@ -263,6 +265,6 @@ func (s loadedServer) report() (cost loads.Cost) {
 	}
 	s.Logf("requests: %v", counts.requests)
 	idle := loads.Requests{Puts: 700, Gets: 1200}
-	s.stores.Locked(func() { cost = s.judge.Report(s.T, s.stores.World, daemon.WallClock(), sent, idle) })
+	s.stores.Locked(func() { cost = s.judge.Report(s.T, s.stores.World, cluster.WallClock(), sent, idle) })
 	return cost
 }

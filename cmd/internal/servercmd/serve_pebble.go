@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"nova/internal/shipped"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/datadir"
 	"nova/prod/meta/pebble"
 	"nova/prod/meta/pebble/etcdsocket"
@@ -42,7 +42,7 @@ func (d *directory) startPebble(ctx context.Context, socket url.URL, log *slog.L
 	if err := d.held.Add(folder); err != nil {
 		return datadir.PebbleFailed(s.dir, err)
 	}
-	config.Now = daemon.WallClock()
+	config.Now = cluster.WallClock()
 	db, err := pebble.Open(config)
 	if err != nil {
 		return explainPebble(s.dir, err)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"nova/prod/daemon"
+	"nova/prod/auditor"
 )
 
 func TestTheStagingFileFitsTheFreeSpace(t *testing.T) {
@@ -31,7 +31,7 @@ func TestTheStagingFileFitsTheFreeSpace(t *testing.T) {
 		{share: stagingBesideRecords, askedMiB: 2048, freeMiB: 8192, wantMiB: 256, plannedMiB: 2048},
 	} {
 		var log strings.Builder
-		cfg := daemon.AuditorConfig{StagingDir: "/staging", StagingBytes: c.askedMiB << 20}
+		cfg := auditor.Config{StagingDir: "/staging", StagingBytes: c.askedMiB << 20}
 		fitStaging(&cfg, cmp.Or(c.share, stagingApart), func(string) (int64, error) { return c.freeMiB << 20, c.err }, slog.New(slog.NewTextHandler(&log, nil)))
 		if warned := strings.Contains(log.String(), "dir=/staging"); cfg.StagingBytes != c.wantMiB<<20 || warned != (c.wantMiB < c.askedMiB) {
 			t.Errorf("%+v: the file has %d MiB, and the log says %q", c, cfg.StagingBytes>>20, &log)

@@ -9,7 +9,7 @@ import (
 	"nova/cmd/internal/cmdio"
 	"nova/cmd/internal/connect"
 	"nova/internal/retry"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/server"
 )
 
@@ -27,7 +27,7 @@ func afterUpgrade(ctx context.Context, c *cmdio.Call, cl *connect.ClusterFlags, 
 			p.undo.run()
 			return work(on, log)
 		})
-		if !errors.Is(err, daemon.ErrOldFormat) {
+		if !errors.Is(err, cluster.ErrOldFormat) {
 			return err
 		}
 		if time.Since(said) > time.Minute {

@@ -1,4 +1,4 @@
-// Package upgrade is `nova upgrade`: daemon.Upgrade, and the migration from format 0.
+// Package upgrade is `nova upgrade`: admin.Upgrade, and the migration from format 0.
 package upgrade
 
 import (
@@ -12,13 +12,15 @@ import (
 	"nova/cmd/internal/format0/migrate"
 	"nova/cmd/internal/format0/stored"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/cluster"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
 // Options say how to upgrade.
 type Options struct {
-	daemon.UpgradeOptions
+	admin.UpgradeOptions
 	// Name is the name that a cluster of format 0 gets; "" is LocalName.
 	Name string
 	// AcceptLost lets the migration from format 0 give up records that cannot be read.
@@ -33,10 +35,10 @@ const maxRuns = 4
 // Run upgrades a cluster. It may be interrupted anywhere, and finishes when it is
 // run again. It does that itself after a late answer or a lost lock, for which a stall of two seconds
 // is enough in a data directory. The new run's lock keeps the late writes of a migration out.
-func Run(ctx context.Context, c daemon.Config, o Options) error {
+func Run(ctx context.Context, c cluster.Config, o Options) error {
 	for n := 1; ; n++ {
-		err := daemon.Upgrade(ctx, c, o.UpgradeOptions)
-		if errors.Is(err, daemon.ErrFormat0) {
+		err := admin.Upgrade(ctx, c, o.UpgradeOptions)
+		if errors.Is(err, cluster.ErrFormat0) {
 			err = fromFormat0(ctx, c, o)
 		}
 		if err == nil {
@@ -52,12 +54,12 @@ func Run(ctx context.Context, c daemon.Config, o Options) error {
 }
 
 // fromFormat0 checks that a cluster can be migrated, gives it the identity that format 0 lacks, and upgrades it.
-func fromFormat0(ctx context.Context, c daemon.Config, o Options) error {
+func fromFormat0(ctx context.Context, c cluster.Config, o Options) error {
 	c.Upgrading = true
 	for class, names := range c.Buckets {
 		c.Buckets[class] = slices.DeleteFunc(slices.Clone(names), func(b string) bool { return slices.Contains(o.LostBuckets, b) })
 	}
-	if err := daemon.AwaitStopped(ctx, c.Meta, &c.Dials); err != nil {
+	if err := cluster.AwaitStopped(ctx, c.Meta, &c.Dials); err != nil {
 		return err
 	}
 	how := migrate.Options{AcceptLost: o.AcceptLost, Report: o.Report, Sync: o.Sync}
@@ -68,31 +70,31 @@ func fromFormat0(ctx context.Context, c daemon.Config, o Options) error {
 	if err != nil {
 		return err
 	}
-	identity := daemon.InitOptions{Name: o.Name, Beside: true} // Other clusters may have come to its buckets since.
+	identity := cluster.InitOptions{Name: o.Name, Beside: true} // Other clusters may have come to its buckets since.
 	if row.Rev == 0 {
 		identity.Name = cmp.Or(o.Name, LocalName)
 	}
-	if _, err := daemon.Init(ctx, c, identity); err != nil {
+	if _, err := cluster.Init(ctx, c, identity); err != nil {
 		return err
 	}
-	o.Migrate = func(ctx context.Context, on *daemon.Cluster, session *daemon.Session) error {
+	o.Migrate = func(ctx context.Context, on *cluster.Cluster, session *star.Session) error {
 		return migrate.Run(ctx, c, on, session, how)
 	}
-	return daemon.Upgrade(ctx, c, o.UpgradeOptions)
+	return admin.Upgrade(ctx, c, o.UpgradeOptions)
 }
 
 // Local prepares the cluster of a data directory, whose stores were just started: it makes the
 // cluster if there is none, unless refuseNew says why not, and upgrades it if that is needed.
-func Local(ctx context.Context, c daemon.Config, refuseNew error, report func(line string)) error {
-	identity := daemon.InitOptions{Name: LocalName, RefuseNew: refuseNew}
-	_, err := daemon.Init(ctx, c, identity)
-	if !errors.Is(err, daemon.ErrOldFormat) {
+func Local(ctx context.Context, c cluster.Config, refuseNew error, report func(line string)) error {
+	identity := cluster.InitOptions{Name: LocalName, RefuseNew: refuseNew}
+	_, err := cluster.Init(ctx, c, identity)
+	if !errors.Is(err, cluster.ErrOldFormat) {
 		return err
 	}
-	if err := Run(ctx, c, Options{UpgradeOptions: daemon.UpgradeOptions{Offline: true, Report: report}, Sync: SyncFiles}); err != nil {
+	if err := Run(ctx, c, Options{UpgradeOptions: admin.UpgradeOptions{Offline: true, Report: report}, Sync: SyncFiles}); err != nil {
 		return err
 	}
-	_, err = daemon.Init(ctx, c, identity)
+	_, err = cluster.Init(ctx, c, identity)
 	return err
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"nova/core"
 	"nova/internal/retry"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
 )
 
 // auditCache bounds the fetch cache of one auditor.
@@ -22,9 +22,9 @@ const auditCache = 64 << 20
 // audit lets two auditors work until nothing is due any more.
 func (d *demo) audit(ctx context.Context) error {
 	d.progress.enter("Two auditors now copy the records into settled objects, each of one stream. Meanwhile a reader keeps reading, and small streams are created, trimmed, expired and deleted.")
-	var auditors []*daemon.Auditor
+	var auditors []*auditor.Auditor
 	start := func(id string) error {
-		a, err := daemon.StartAuditor(d.cluster, daemon.AuditorConfig{ID: id, Cache: auditCache, Counters: d.tally})
+		a, err := auditor.Start(d.cluster, auditor.Config{ID: id, Cache: auditCache, Counters: d.tally})
 		if err == nil {
 			auditors = append(auditors, a)
 		}
@@ -110,7 +110,7 @@ func (d *demo) keepReading(ctx context.Context) error {
 }
 
 // waitDrained waits until no marker is left, as long as there is progress.
-func (d *demo) waitDrained(ctx context.Context, auditors []*daemon.Auditor) error {
+func (d *demo) waitDrained(ctx context.Context, auditors []*auditor.Auditor) error {
 	var seen string
 	moved, patience := time.Now(), d.cfg.Drain
 	if patience <= 0 {

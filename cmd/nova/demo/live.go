@@ -12,7 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/retry"
-	"nova/prod/daemon"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -28,7 +28,7 @@ const waitAtMost = 90 * time.Second
 func (d *demo) runSmallStreams(ctx context.Context) error {
 	// Streams that an earlier run has left are deleted first.
 	err := d.untilAnswered(ctx, func() error {
-		return d.session.Streams(ctx, smallBucket, func(in daemon.Info) error { return d.session.Delete(ctx, in.ID) })
+		return d.session.Streams(ctx, smallBucket, func(in star.Info) error { return d.session.Delete(ctx, in.ID) })
 	})
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 
 	"nova/internal/human"
 	"nova/prod/admin/verify"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 )
 
 // Report is what a run of the demo has to say: the object of --json.
@@ -24,13 +24,13 @@ type Report struct {
 	// taken in is in each input's Already.
 	In Amount `json:"in"`
 	// Reads is how many whole streams were read back while the auditors worked.
-	Reads    int64                       `json:"reads_while_auditing"`
-	Work     Work                        `json:"work"`
-	Duties   map[string]daemon.DutyCount `json:"duties"`
-	Standing verify.Standing             `json:"standing"`
-	Verify   verify.Verdict              `json:"verify"`
-	OK       bool                        `json:"ok"`
-	Failures []string                    `json:"failures,omitempty"`
+	Reads    int64                        `json:"reads_while_auditing"`
+	Work     Work                         `json:"work"`
+	Duties   map[string]cluster.DutyCount `json:"duties"`
+	Standing verify.Standing              `json:"standing"`
+	Verify   verify.Verdict               `json:"verify"`
+	OK       bool                         `json:"ok"`
+	Failures []string                     `json:"failures,omitempty"`
 	// Untried says in a sentence what a run on the user's bucket has not shown.
 	Untried string `json:"-"`
 }
@@ -93,7 +93,7 @@ func (r *Report) Table(w io.Writer) error {
 	}
 	t.gap()
 	t.row("DUTY", "JOBS", "RETRIED", "FAILED FOR GOOD", "STILL TO DO")
-	for _, q := range daemon.QueueNames() {
+	for _, q := range cluster.QueueNames() {
 		d := r.Duties[q]
 		t.row(cmp.Or(dutyNames[q], q), count(d.Runs), count(d.Backoffs), count(d.Parked), count(r.Standing.Markers[q]))
 	}

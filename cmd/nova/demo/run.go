@@ -16,11 +16,13 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/shipped"
+	"nova/prod/admin"
 	"nova/prod/admin/verify"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/embedded"
 	"nova/prod/journal"
 	"nova/prod/meta/etcd"
+	"nova/prod/star"
 	"nova/prod/store"
 )
 
@@ -30,7 +32,7 @@ type Config struct {
 	Inputs   []string // files; none: generated texts
 	Progress io.Writer
 	Log      *slog.Logger
-	Dials    core.Dials // daemon.Local
+	Dials    core.Dials // cluster.Local
 	// Drain is how long the queues may go without any progress before the demo
 	// gives up; 0 is 30 s, or four read graces if that is longer.
 	Drain time.Duration
@@ -57,16 +59,16 @@ const (
 )
 
 // Open opens the cluster of an embedded stack, and makes it first if there is none.
-func Open(ctx context.Context, c daemon.Config) (*daemon.Cluster, error) {
-	if _, err := daemon.Init(ctx, c, daemon.InitOptions{Name: upgrade.LocalName}); err != nil {
+func Open(ctx context.Context, c cluster.Config) (*cluster.Cluster, error) {
+	if _, err := cluster.Init(ctx, c, cluster.InitOptions{Name: upgrade.LocalName}); err != nil {
 		return nil, err
 	}
-	return daemon.Open(ctx, c)
+	return cluster.Open(ctx, c)
 }
 
 // LocalConfig says where the cluster of an embedded stack is.
-func LocalConfig(stack *embedded.Stack, dials core.Dials, log *slog.Logger) daemon.Config {
-	return daemon.Config{
+func LocalConfig(stack *embedded.Stack, dials core.Dials, log *slog.Logger) cluster.Config {
+	return cluster.Config{
 		Meta:    etcd.Database{Client: stack.Client(), Prefix: Prefix},
 		S3:      store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey, AllowVersioning: stack.S3.Versioned},
 		Buckets: Buckets, Dials: dials, Log: log,
@@ -85,9 +87,9 @@ func AllBuckets() (all []string) {
 type demo struct {
 	cfg      Config
 	progress *progress
-	tally    *daemon.Counters
-	cluster  *daemon.Cluster
-	session  *daemon.Session
+	tally    *cluster.Counters
+	cluster  *cluster.Cluster
+	session  *star.Session
 	stars    [core.Classes]*starKeeper
 	cache    *objectCache // nil: there is none
 	inputs   []*input
@@ -115,7 +117,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		}
 	}
 	cfg.Dials.TailFillFloor = 1 << 20 // The small streams each have one object, so that GC has something to move.
-	d := &demo{cfg: cfg, inputs: ins, tally: &daemon.Counters{}, report: &Report{Data: cfg.Data}}
+	d := &demo{cfg: cfg, inputs: ins, tally: &cluster.Counters{}, report: &Report{Data: cfg.Data}}
 	for _, in := range ins {
 		d.total += in.size
 	}
@@ -190,7 +192,7 @@ func (d *demo) runOn(ctx context.Context, on *stores) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.cluster.Journal.Close()) }()
-	if d.session, err = daemon.NewSession(d.cluster, d.tally); err != nil {
+	if d.session, err = star.NewSession(d.cluster, d.tally); err != nil {
 		return err
 	}
 	defer func() { _ = d.session.Close(context.WithoutCancel(ctx)) }()
@@ -226,7 +228,7 @@ func (d *demo) runActs(ctx context.Context) error {
 	d.progress.enter("Checking the invariants: every object has a watcher, and every ref has its bytes.")
 	var v verify.Verdict
 	err := d.untilAnswered(ctx, func() (err error) {
-		v, err = daemon.Verify(ctx, d.cluster, verify.Options{})
+		v, err = admin.Verify(ctx, d.cluster, verify.Options{})
 		return err
 	})
 	if err != nil {
@@ -256,7 +258,7 @@ func (d *demo) conclude(v verify.Verdict) {
 			d.addFailure("what was deleted did not go through the object cache")
 		}
 	}
-	r.Duties = map[string]daemon.DutyCount{}
+	r.Duties = map[string]cluster.DutyCount{}
 	for q := range keys.Queue(keys.Queues) {
 		r.Duties[q.String()] = t.Duty(q)
 	}

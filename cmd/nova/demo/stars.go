@@ -12,8 +12,8 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -29,11 +29,11 @@ type starKeeper struct {
 	class core.Class
 
 	mu   sync.Mutex
-	star *daemon.Star
+	star *star.Star
 }
 
 // get is the star, or a new one when the last has ended.
-func (k *starKeeper) get() (*daemon.Star, error) {
+func (k *starKeeper) get() (*star.Star, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.star != nil {
@@ -46,7 +46,7 @@ func (k *starKeeper) get() (*daemon.Star, error) {
 			return k.star, nil
 		}
 	}
-	s, err := daemon.StartStar(k.d.cluster, daemon.StarConfig{ID: k.id, Class: k.class, Counters: k.d.tally})
+	s, err := star.Start(k.d.cluster, star.Config{ID: k.id, Class: k.class, Counters: k.d.tally})
 	if err != nil {
 		return nil, err
 	}

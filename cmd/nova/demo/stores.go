@@ -12,7 +12,7 @@ import (
 
 	"nova/core"
 	"nova/internal/retry"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/datadir"
 	"nova/prod/embedded"
 	"nova/prod/meta/etcd"
@@ -20,7 +20,7 @@ import (
 
 // stores are the metastore and the object store of a run.
 type stores struct {
-	cluster daemon.Config
+	cluster cluster.Config
 	dir     string        // absolute
 	lost    <-chan error  // a server in this process has stopped
 	within  time.Duration // bounds the run; 0: nothing does
@@ -81,7 +81,7 @@ func (d *demo) startOnBucket(ctx context.Context) (_ *stores, err error) {
 	}
 	d.cfg.Dials = d.link.stretch(d.cfg.Dials, d.total)
 	if f.config.SinglePut {
-		if err := daemon.UseSinglePuts(&d.cfg.Dials); err != nil {
+		if err := cluster.UseSinglePuts(&d.cfg.Dials); err != nil {
 			return nil, err
 		}
 	}
@@ -106,7 +106,7 @@ func (d *demo) startOnBucket(ctx context.Context) (_ *stores, err error) {
 	d.progress.enter("Creating a cluster in the new folder %s, which the demo removes at its end, also after Ctrl-C or a failure.", f.url())
 	d.progress.say("If you kill the demo, the folder stays. %s", f.howToRemove())
 	return &stores{
-		cluster: daemon.Config{
+		cluster: cluster.Config{
 			Meta: etcd.Database{Client: client, Prefix: Prefix}, S3: f.config,
 			Buckets: [core.Classes][]string{only, only}, Dials: d.cfg.Dials, Log: d.cfg.Log,
 		},

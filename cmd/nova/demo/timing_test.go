@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"nova/core"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 )
 
 func TestStretchedDialsKeepTheirContracts(t *testing.T) {
-	for _, base := range []core.Dials{daemon.Local(), daemon.Brisk()} {
+	for _, base := range []core.Dials{cluster.Local(), cluster.Brisk()} {
 		for _, latency := range []core.Ms{0, 200, 5000} {
 			for _, ahead := range []core.Ms{0, 2500, 2501, -2501, 30_000, -30_000} {
 				l := link{latency, ahead}

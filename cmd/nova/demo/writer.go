@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/ingest"
 )
 
@@ -35,7 +35,7 @@ func (w *writer) send(ctx context.Context) error {
 	if len(w.lines) == 0 {
 		return nil
 	}
-	b := daemon.Bodies(w.lines...)
+	b := star.Bodies(w.lines...)
 	b.Condition.HasNext, b.Condition.Next = true, w.next
 	p, err := w.to.Add(ctx, b)
 	if err != nil {

@@ -3,7 +3,7 @@
 //
 //	synctest.Test(t, func(t *testing.T) {
 //		stores := memstores.Start(t, shipped.Dials())
-//		config := daemon.Config{Meta: stores.Meta, S3: stores.S3, Buckets: stores.Buckets, Dials: stores.Dials}
+//		config := cluster.Config{Meta: stores.Meta, S3: stores.S3, Buckets: stores.Buckets, Dials: stores.Dials}
 //		…
 //	})
 //

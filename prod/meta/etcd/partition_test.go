@@ -22,9 +22,10 @@ import (
 	"nova/core"
 	"nova/internal/testkit/tier"
 	"nova/prod/api"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/meta/etcd"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/store"
 	"nova/prod/streams"
 )
@@ -236,21 +237,21 @@ func BenchmarkAppendsWhileAMemberIsCutOff(b *testing.B) {
 }
 
 func (c *trio) startStar(t testing.TB) *streams.Service {
-	config := daemon.Config{
+	config := cluster.Config{
 		Meta:    etcd.Database{Client: c.client, Prefix: "nova/"},
 		S3:      store.Config{URL: stack.S3.URL, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
 		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}},
 		Dials:   core.SpecDials(), Log: slog.New(slog.DiscardHandler),
 	}
-	_, err := daemon.Init(t.Context(), config, daemon.InitOptions{Name: fmt.Sprint("test-", runs.Add(1)), Beside: true})
+	_, err := cluster.Init(t.Context(), config, cluster.InitOptions{Name: fmt.Sprint("test-", runs.Add(1)), Beside: true})
 	must(t, err)
-	cluster, err := daemon.Open(t.Context(), config)
+	cluster, err := cluster.Open(t.Context(), config)
 	must(t, err)
 	t.Cleanup(cluster.Close)
-	session, err := daemon.NewSession(cluster, nil)
+	session, err := star.NewSession(cluster, nil)
 	must(t, err)
-	star, err := daemon.StartStar(cluster, daemon.StarConfig{ID: "star"})
+	s, err := star.Start(cluster, star.Config{ID: "star"})
 	must(t, err)
-	t.Cleanup(func() { star.Kill(); _ = session.Close(context.Background()) })
-	return streams.New(session, func(core.Class) *daemon.Star { return star })
+	t.Cleanup(func() { s.Kill(); _ = session.Close(context.Background()) })
+	return streams.New(session, func(core.Class) *star.Star { return s })
 }

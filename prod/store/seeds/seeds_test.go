@@ -97,7 +97,7 @@ func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 	}
 	s.must(err)
 	s.config, b.kmsKey = config, config.KMSKey
-	// These say how a store is reached, or belong to a cluster, which the seeds of prod/daemon and of the host have.
+	// These say how a store is reached, or belong to a cluster, which the seeds of prod/cluster and of the host have.
 	steptest.Options(coverage, c, &config, "URL", "AccessKey", "SecretKey", "Credentials", "HostStyle", "FIPS", "DualStack", "RootCAs", "Dial",
 		"Cluster", "Backend", "Renamed", "Spell")
 	endpoint, err := store.Connect(config)

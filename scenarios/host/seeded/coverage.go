@@ -16,7 +16,7 @@ import (
 // coveredPackages are the parts of the host that decide what clients are told.
 var coveredPackages = []string{
 	"./prod/gate", "./prod/star/ingest", "./prod/star/readahead",
-	"./prod/api/...", "./prod/streams", "./prod/budget", "./prod/server", "./prod/roster", "./prod/mirror", "./prod/daemon", "./prod/transfer",
+	"./prod/api/...", "./prod/streams", "./prod/budget", "./prod/server", "./prod/roster", "./prod/mirror", "./prod/cluster", "./prod/transfer",
 }
 
 // block is a run of statements in a coverage profile.

@@ -11,9 +11,10 @@ import (
 	"nova/core"
 	"nova/core/serve"
 	"nova/internal/testkit/embeddedtest"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/embedded"
 	"nova/prod/meta/etcd"
+	"nova/prod/star"
 	"nova/prod/status"
 	"nova/prod/store"
 )
@@ -22,7 +23,7 @@ import (
 type bench struct {
 	t       *testing.T
 	ctx     context.Context
-	cluster *daemon.Cluster
+	cluster *cluster.Cluster
 	config  status.Config
 	stack   *embedded.Stack
 	etcd    etcd.Database
@@ -40,8 +41,8 @@ func patient(d core.Dials) core.Dials {
 
 const prefix = "nova/"
 
-func configOf(stack *embedded.Stack, d core.Dials) daemon.Config {
-	return daemon.Config{
+func configOf(stack *embedded.Stack, d core.Dials) cluster.Config {
+	return cluster.Config{
 		Meta:    etcd.Database{Client: stack.Client(), Prefix: prefix},
 		S3:      store.Config{URL: stack.S3.URL, Region: stack.S3.Region, AccessKey: stack.S3.AccessKey, SecretKey: stack.S3.SecretKey},
 		Buckets: [core.Classes][]string{{"nova-standard"}, {"nova-express"}}, Dials: patient(d), Log: slog.New(slog.DiscardHandler),
@@ -49,12 +50,12 @@ func configOf(stack *embedded.Stack, d core.Dials) daemon.Config {
 }
 
 // opened creates the cluster unless it exists, and opens it.
-func opened(t *testing.T, cfg daemon.Config) *daemon.Cluster {
+func opened(t *testing.T, cfg cluster.Config) *cluster.Cluster {
 	t.Helper()
-	if _, err := daemon.Init(t.Context(), cfg, daemon.InitOptions{Name: "test"}); err != nil {
+	if _, err := cluster.Init(t.Context(), cfg, cluster.InitOptions{Name: "test"}); err != nil {
 		t.Fatal(err)
 	}
-	c, err := daemon.Open(t.Context(), cfg)
+	c, err := cluster.Open(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +66,7 @@ func opened(t *testing.T, cfg daemon.Config) *daemon.Cluster {
 func newBench(t *testing.T) *bench {
 	t.Helper()
 	stack := embeddedtest.Start(t)
-	cfg := configOf(stack, daemon.Brisk())
+	cfg := configOf(stack, cluster.Brisk())
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	looks := status.Config{Meta: status.Connected(cfg.Meta), S3: cfg.S3, Buckets: cfg.Buckets, Dials: cfg.Dials}
@@ -100,7 +101,7 @@ func (b *bench) put(ws ...core.Write) {
 }
 
 // fill creates a stream with records that are absorbed.
-func fill(ctx context.Context, t *testing.T, s *daemon.Session, star *daemon.Star, name string, records int) uint64 {
+func fill(ctx context.Context, t *testing.T, s *star.Session, leader *star.Star, name string, records int) uint64 {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -110,13 +111,13 @@ func fill(ctx context.Context, t *testing.T, s *daemon.Session, star *daemon.Sta
 	}
 	id, err := s.Create(ctx, serve.Spec{Bucket: "b", Name: name})
 	must(err)
-	_, err = star.Open(ctx, id)
+	_, err = leader.Open(ctx, id)
 	must(err)
 	var bodies [][]byte
 	for i := range records {
 		bodies = append(bodies, fmt.Appendf(nil, "%s %d", name, i))
 	}
-	_, err = star.Append(ctx, id, daemon.Bodies(bodies...))
+	_, err = leader.Append(ctx, id, star.Bodies(bodies...))
 	must(err)
 	for ; ; s.Pause(ctx) {
 		info, err := s.Info(ctx, id)

@@ -21,7 +21,8 @@ import (
 	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/meta/etcd"
 	"nova/prod/status"
 )
@@ -65,7 +66,7 @@ func (b *bench) putStreams(n uint64) {
 			core.Put(keys.Stream(id), s.Encode()),
 			core.Put(keys.Name(s.Bucket, s.Name), format.Name{ID: id}.Encode()),
 			core.Put(keys.Ref(id, 0), ref),
-			plan.ArmRetention(&b.config.Dials, id, &s, daemon.WallClock()+60*minute))
+			plan.ArmRetention(&b.config.Dials, id, &s, cluster.WallClock()+60*minute))
 	}
 	for txn := range slices.Chunk(rows, core.TxnOps) {
 		b.put(txn...)
@@ -97,13 +98,13 @@ func TestNothingFrequentVisitsAllStreams(t *testing.T) {
 		}
 	}
 
-	cluster, err := daemon.Open(b.ctx, daemon.Config{Meta: meta, S3: b.config.S3, Buckets: b.config.Buckets, Dials: b.config.Dials, Log: slog.New(slog.DiscardHandler)})
+	on, err := cluster.Open(b.ctx, cluster.Config{Meta: meta, S3: b.config.S3, Buckets: b.config.Buckets, Dials: b.config.Dials, Log: slog.New(slog.DiscardHandler)})
 	b.must(err)
-	defer cluster.Close()
-	auditor, err := daemon.StartAuditor(cluster, daemon.AuditorConfig{ID: "a"})
+	defer on.Close()
+	auditor, err := auditor.Start(on, auditor.Config{ID: "a"})
 	b.must(err)
 	defer func() { _ = auditor.Close(b.ctx) }()
-	metrics := daemon.Metrics(&daemon.Counters{}, cluster)
+	metrics := status.Metrics(&cluster.Counters{}, on)
 	visitsFew("a start or a scrape", func() bool {
 		w := httptest.NewRecorder()
 		metrics.ServeHTTP(w, httptest.NewRequestWithContext(b.ctx, "GET", "/metrics", nil))

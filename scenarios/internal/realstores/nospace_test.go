@@ -19,10 +19,13 @@ import (
 	"nova/core/serve"
 	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
+	"nova/prod/admin"
 	"nova/prod/admin/verify"
-	"nova/prod/daemon"
+	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/embedded"
 	"nova/prod/meta"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -40,7 +43,7 @@ func TestOutOfSpace(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
 	n := &outOfSpace{t: t, ctx: ctx, stack: stack}
-	config := configOf(stack, daemon.Local())
+	config := configOf(stack, cluster.Local())
 	n.c = opened(t, config)
 	meta, err := config.Meta.Session(config.Dials.SessionTTL, config.Log)
 	if err != nil {
@@ -52,9 +55,9 @@ func TestOutOfSpace(t *testing.T) {
 
 	// The auditor's whole process is new: its cluster is opened under the alarm.
 	c := opened(t, config)
-	c.Dials = daemon.Local()
-	tally, began := &daemon.Counters{}, time.Now()
-	a, err := daemon.StartAuditor(c, daemon.AuditorConfig{ID: "late", Counters: tally})
+	c.Dials = cluster.Local()
+	tally, began := &cluster.Counters{}, time.Now()
+	a, err := auditor.Start(c, auditor.Config{ID: "late", Counters: tally})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +105,7 @@ func TestOutOfSpace(t *testing.T) {
 			t.Errorf("stream %d reads %d bytes, not %d", id, len(got), len(n.want[id]))
 		}
 	}
-	v, err := daemon.Verify(ctx, c, verify.Options{})
+	v, err := admin.Verify(ctx, c, verify.Options{})
 	if err != nil || !v.OK || v.Standing.Parked != 0 {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
@@ -113,8 +116,8 @@ type outOfSpace struct {
 	t     *testing.T
 	ctx   context.Context
 	stack *embedded.Stack
-	c     *daemon.Cluster
-	s     *daemon.Session
+	c     *cluster.Cluster
+	s     *star.Session
 	meta  meta.Session
 	live  []uint64 // settled streams that stay
 	dead  []uint64 // deleted ones whose objects wait for their reap-checks
@@ -128,10 +131,10 @@ type outOfSpace struct {
 func (n *outOfSpace) makeStreams() {
 	t, ctx := n.t, n.ctx
 	var err error
-	if n.s, err = daemon.NewSession(n.c, nil); err != nil {
+	if n.s, err = star.NewSession(n.c, nil); err != nil {
 		t.Fatal(err)
 	}
-	star, err := daemon.StartStar(n.c, daemon.StarConfig{ID: "s1"})
+	star, err := star.Start(n.c, star.Config{ID: "s1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -275,15 +278,15 @@ func (n *outOfSpace) runDuty(what string, done func() bool, only keys.Queue) {
 			others = append(others, q)
 		}
 	}
-	_, paused := daemon.PauseDuties(n.ctx, n.c.Metadata, time.Hour, "the test", others...)
+	_, paused := auditor.PauseDuties(n.ctx, n.c.Metadata, time.Hour, "the test", others...)
 	dials := n.c.Dials
-	n.c.Dials = daemon.Local() // The test waits for the markers that it dates.
-	a, err := daemon.StartAuditor(n.c, daemon.AuditorConfig{ID: "builder"})
+	n.c.Dials = cluster.Local() // The test waits for the markers that it dates.
+	a, err := auditor.Start(n.c, auditor.Config{ID: "builder"})
 	if err := errors.Join(paused, err); err != nil {
 		n.t.Fatal(err)
 	}
 	n.waitUntil(what, done)
-	if err := errors.Join(a.Close(n.ctx), daemon.ResumeDuties(n.ctx, n.c.Metadata, others...)); err != nil {
+	if err := errors.Join(a.Close(n.ctx), auditor.ResumeDuties(n.ctx, n.c.Metadata, others...)); err != nil {
 		n.t.Fatal(err)
 	}
 	n.c.Dials = dials

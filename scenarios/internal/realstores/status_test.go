@@ -17,8 +17,8 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/internal/testkit/tier"
-	"nova/prod/daemon"
 	"nova/prod/meta/etcd"
+	"nova/prod/star"
 	"nova/prod/status"
 )
 
@@ -30,9 +30,9 @@ func TestStatusTellsUsage(t *testing.T) {
 	for ; status.StatusOf(b.ctx, b.config).Usage.Reports == 0; time.Sleep(200 * time.Millisecond) {
 		b.must(b.ctx.Err())
 	}
-	session, err := daemon.NewSession(b.cluster, nil)
+	session, err := star.NewSession(b.cluster, nil)
 	b.must(err)
-	star, err := daemon.StartStar(b.cluster, daemon.StarConfig{ID: "s1"})
+	star, err := star.Start(b.cluster, star.Config{ID: "s1"})
 	b.must(err)
 	fill(b.ctx, t, session, star, "n", 1)
 	b.must(errors.Join(star.Close(b.ctx), session.Close(b.ctx)))

@@ -11,7 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/format0"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/driver"
 )
 
@@ -30,7 +30,7 @@ func descriptor(s *stored.Stream) format.Stream {
 	d := s.Stream
 	d.Bucket, d.Name = format0.Basin(s.Bucket), format0.Stream(s.Name)
 	if s.Overwritten {
-		d.Birth = daemon.WallClock()
+		d.Birth = cluster.WallClock()
 	}
 	return d
 }

@@ -7,10 +7,11 @@ import (
 
 	"nova/cmd/internal/format0/stored"
 	"nova/core"
-	"nova/core/admin"
+	coreadmin "nova/core/admin"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/admin"
+	"nova/prod/cluster"
 )
 
 // Only rows that today's code cannot decode are deleted here. Auditors resolve the other markers of
@@ -53,7 +54,7 @@ func deleteDecodable[T any](ctx context.Context, m *migration, rows func() (from
 // deleteBatchMarkers resolves the old batch markers as a settle rewrite would. Their schedule rows
 // go first, because only the marker tells which format they belong to.
 func (m *migration) deleteBatchMarkers(ctx context.Context) error {
-	now := daemon.WallClock()
+	now := cluster.WallClock()
 	for _, rows := range []func(keys.Queue, int) (from, end string){keys.SchedulesRange, keys.MarkersRange} {
 		from, _ := rows(keys.Denorm, 0)
 		_, end := rows(keys.Denorm, keys.MaxShards-1)
@@ -90,14 +91,14 @@ func (m *migration) finishCuts(ctx context.Context) error {
 			return err
 		}
 		c.Head.Checkpoint = c.Head.Cut
-		return m.commit(ctx, core.Put(keys.ChainHead(c.Star, c.Epoch), c.Head.Encode()), m.armTrimCheck(daemon.WallClock(), c.Star, c.Epoch))
+		return m.commit(ctx, core.Put(keys.ChainHead(c.Star, c.Epoch), c.Head.Encode()), m.armTrimCheck(cluster.WallClock(), c.Star, c.Epoch))
 	})
 }
 
 // retryParked brings back the markers that a release of format 1 parked over old rows. A marker
 // that was parked for another reason parks again.
 func (m *migration) retryParked(ctx context.Context) error {
-	_, err := daemon.Unpark(ctx, m.session.Cluster, admin.Unparking{})
+	_, err := admin.Unpark(ctx, m.session.Cluster, coreadmin.Unparking{})
 	return err
 }
 

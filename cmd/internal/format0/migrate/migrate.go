@@ -18,8 +18,9 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/s2"
+	"nova/prod/star"
 )
 
 // parallelStreams is how many streams are worked on at once. Each holds one output in memory.
@@ -42,14 +43,14 @@ type migration struct {
 	old         *stored.Cluster
 	bucketNames [core.Classes][]string
 
-	cluster *daemon.Cluster
-	session *daemon.Session
+	cluster *cluster.Cluster
+	session *star.Session
 	buckets *stored.Buckets // today's
 	lock    core.Version
 	plan    plan
 }
 
-func connect(c daemon.Config, o Options) (*migration, error) {
+func connect(c cluster.Config, o Options) (*migration, error) {
 	for class, buckets := range c.Buckets {
 		if len(buckets) == 0 {
 			return nil, fmt.Errorf("no bucket for class %s: give it at least one", core.Class(class))
@@ -63,7 +64,7 @@ func connect(c daemon.Config, o Options) (*migration, error) {
 
 // Check reads every record, unless a migration has begun, and reports what cannot be kept as it
 // is. It writes nothing: if it fails, the old release still starts.
-func Check(ctx context.Context, c daemon.Config, o Options) error {
+func Check(ctx context.Context, c cluster.Config, o Options) error {
 	m, err := connect(c, o)
 	if err != nil {
 		return err
@@ -107,7 +108,7 @@ func (m *migration) checkStream(ctx context.Context, s *stored.Stream) error {
 }
 
 // Run migrates a cluster in which no process runs or can start.
-func Run(ctx context.Context, c daemon.Config, cluster *daemon.Cluster, session *daemon.Session, o Options) error {
+func Run(ctx context.Context, c cluster.Config, cluster *cluster.Cluster, session *star.Session, o Options) error {
 	m, err := connect(c, o)
 	if err != nil {
 		return err

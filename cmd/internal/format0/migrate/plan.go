@@ -11,7 +11,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/format0"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 )
 
 // The rows of a migration. Both go in its last transaction.
@@ -74,7 +74,7 @@ func (m *migration) loadPlan(ctx context.Context) error {
 	if p.Epoch, err = m.rows.Number(ctx, keys.CounterEpoch); err != nil {
 		return err
 	}
-	p.Base, p.Epoch, p.Began = p.Last, p.Epoch+1, daemon.WallClock()
+	p.Base, p.Epoch, p.Began = p.Last, p.Epoch+1, cluster.WallClock()
 	from, end := keys.StreamCountersRange()
 	if err := m.rows.Each(ctx, from, end, func(row core.Row) error {
 		id, err := format.DecodeNumber(row.Val)

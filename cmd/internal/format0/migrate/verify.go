@@ -10,7 +10,7 @@ import (
 	"nova/cmd/internal/format0/stored"
 	"nova/core"
 	"nova/core/keys"
-	"nova/prod/daemon"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -95,7 +95,7 @@ func (c *comparison) flush() error {
 			c.pass(1)
 			return nil
 		})
-		switch expired, ok := errors.AsType[*daemon.Trimmed](err); {
+		switch expired, ok := errors.AsType[*star.Trimmed](err); {
 		case ok && expired.First > c.next: // No read returns what is before.
 			c.pass(min(expired.First-c.next, uint64(len(c.want))))
 		case err != nil:

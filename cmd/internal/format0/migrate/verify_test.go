@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"nova/cmd/internal/format0/stored"
-	"nova/prod/daemon"
 	"nova/prod/s2"
+	"nova/prod/star"
 	"nova/prod/star/records"
 )
 
@@ -20,7 +20,7 @@ func TestACopyIsComparedWhileItExpires(t *testing.T) {
 			if err := f(&r); err != nil {
 				return from, err
 			}
-			return from + 1, &daemon.Trimmed{First: from + 3}
+			return from + 1, &star.Trimmed{First: from + 3}
 		}}
 		err := c.add(stored.Range{End: 11, Records: make([]stored.Record, 11)})
 		if err = errors.Join(err, c.flush()); !errors.Is(err, want) {

@@ -13,7 +13,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/retry"
-	"nova/prod/daemon"
+	"nova/prod/cluster"
 	"nova/prod/driver"
 	"nova/prod/meta"
 	"nova/prod/store"
@@ -81,14 +81,14 @@ func (r Rows) Number(ctx context.Context, key string) (uint64, error) {
 
 // Buckets reaches the objects of one cluster, in whichever bucket a row names.
 type Buckets struct {
-	config   daemon.Config
+	config   cluster.Config
 	endpoint *store.Endpoint
 	mu       sync.Mutex
 	stores   map[core.Store]*store.Store
 }
 
 // Connect reaches the objects of a cluster. Those of the zero Cluster are at the buckets' roots.
-func Connect(c daemon.Config, owner format.Cluster) (*Buckets, error) {
+func Connect(c cluster.Config, owner format.Cluster) (*Buckets, error) {
 	c.S3.Cluster, c.S3.Log = owner, c.Log
 	endpoint, err := store.Connect(c.S3)
 	return &Buckets{config: c, endpoint: endpoint, stores: map[core.Store]*store.Store{}}, err
@@ -117,7 +117,7 @@ func (b *Buckets) Do(ctx context.Context, op core.Op, body *driver.Body) (reply 
 		return reply, err
 	}
 	err = Retry(ctx, func(ctx context.Context) (err error) {
-		op.Until = daemon.WallClock() + core.Ms(requestWithin.Milliseconds())
+		op.Until = cluster.WallClock() + core.Ms(requestWithin.Milliseconds())
 		reply, err = s.Do(ctx, op, body)
 		return outcomeError(op.Store, op.Key, reply.Outcome, err)
 	})
