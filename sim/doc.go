@@ -152,5 +152,4 @@
 //	internal/oracle     compares answers and rows with the reference model of a stream
 //	internal/restores   the gates, backups and restores of the scene Nova
 //	internal/trials     runs single machines on harmed copies of a run's world
-//	internal/mutation   measures all this with mechanical mutants
 package sim

@@ -21,7 +21,6 @@ import (
 	"nova/prod/cluster"
 	"nova/prod/conformance"
 	"nova/prod/mirror"
-	"nova/prod/restore"
 	"nova/prod/server"
 	"nova/prod/store"
 	"nova/prod/transfer"
@@ -48,18 +47,13 @@ func (c *simulated) takeOver() error {
 	ctx, cancel := context.WithTimeout(c.Context(), time.Hour)
 	defer cancel()
 	config := c.config()
-	server := server.Server{
+	return server.Run(ctx, server.Config{
 		TakeOver: true, Log: config.Log, Unready: func(string) {},
 		Connect: func(context.Context) (server.Connection, error) {
 			return server.Connection{Config: config, Close: func() {}}, nil
 		},
-		RunRestore: func(ctx context.Context, c cluster.Config, o restore.Options) error {
-			_, err := restore.Restore(ctx, c, o)
-			return err
-		},
-		Serve: func(context.Context, *cluster.Cluster) error { return nil },
-	}
-	return server.Run(ctx)
+		Roles: func(context.Context, *cluster.Cluster) (server.Roles, error) { cancel(); return server.Roles{}, nil },
+	})
 }
 
 // recoverLogs is nova stream recover.

@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/servertest"
 	"nova/internal/testkit/steptest"
 	"nova/prod/api"
 	"nova/prod/auditor"
@@ -22,7 +23,6 @@ import (
 	"nova/prod/server"
 	"nova/prod/star"
 	"nova/prod/store"
-	"nova/prod/streams"
 )
 
 // processes are the two servers that clients dial.
@@ -125,23 +125,16 @@ func (cl *processes) startAll() {
 
 // startServer gives the star a new name, so that it settles nothing of the old one.
 func (cl *seedCluster) startServer(name string) {
-	ctx, cancel := context.WithCancel(cl.Context())
 	config := cl.config()
 	config.Log = config.Log.With("server", name)
-	on, err := cluster.Open(ctx, config)
+	on, err := cluster.Open(cl.Context(), config)
 	cl.must(err)
 	cl.lives++
 	id, parts, peers := fmt.Sprint(name, cl.lives), server.New(on.Log), api.StarTransport(nil).(*http.Transport)
 	peers.DialContext = cl.dial
-	cl.kills[name] = func() {
-		cancel()
-		parts.Kill()
-		on.Close()
-		peers.CloseIdleConnections()
-	}
-	_, err = parts.Start(ctx, on, server.Roles{
-		Stars: []star.Config{{ID: id}}, Auditors: []auditor.Config{{ID: id}}, API: api.Config{Stars: peers},
-		Declare: func(context.Context, *streams.Service) error { return nil },
+	running, err := servertest.Start(context.Background(), on, server.Roles{
+		Process: parts,
+		Stars:   []star.Config{{ID: id}}, Auditors: []auditor.Config{{ID: id}}, API: api.Config{Stars: peers},
 		Listen: func(api *http.ServeMux) (string, error) {
 			listener := memstores.NewListener(nil)
 			server := parts.NewServer(listener, api)
@@ -150,6 +143,11 @@ func (cl *seedCluster) startServer(name string) {
 			return "http://" + name, nil
 		},
 	})
+	cl.kills[name] = func() {
+		running.Kill()
+		on.Close()
+		peers.CloseIdleConnections()
+	}
 	cl.must(err)
 }
 

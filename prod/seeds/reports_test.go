@@ -179,7 +179,7 @@ func (s *clusterSeed) monitor() {
 		server.Stars = []*star.Star{leader}
 		server.Probes(mux, c)
 		defer func() {
-			s.must(server.Run())
+			s.must(server.Stop())
 			s.expect(get("/readyz").Code == 503, "a server that has ended is ready")
 		}()
 		if audits {

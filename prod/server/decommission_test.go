@@ -71,7 +71,7 @@ func testAStarIsDecommissioned(t *testing.T) {
 	}
 	stop := NewShutdown(c.Log)
 	stop.Stars = []*star.Star{leader}
-	if err := stop.Run(); err != nil || tally.Of(core.NoteChainClosed) != 1 {
+	if err := stop.Stop(); err != nil || tally.Of(core.NoteChainClosed) != 1 {
 		t.Fatalf("the shutdown has armed no settle marker: %v", err)
 	}
 	aud, err := auditor.Start(c, auditor.Config{ID: "aud"})

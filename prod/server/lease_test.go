@@ -57,8 +57,8 @@ func withholdRenewals(t *testing.T, embedded bool) {
 	must(err)
 	defer on.Close()
 	p := New(config.Log)
-	defer p.Kill()
-	_, err = p.Start(ctx, on, Roles{
+	defer p.kill()
+	_, err = p.start(ctx, on, Roles{
 		Stars:   []star.Config{{ID: "a"}},
 		Listen:  func(*http.ServeMux) (string, error) { return "http://a.invalid", nil },
 		Declare: func(context.Context, *streams.Service) error { return nil },

@@ -218,7 +218,7 @@ func (p *process) config(m *modelMetastore, b *modelBucket) cluster.Config {
 
 // supervise returns once the server serves, or with its refusal and its writes. An attended server that has
 // ended after a fault is started once more.
-func (h *history) supervise(m *modelMetastore, b *modelBucket, server Server) (writes []string, err error) {
+func (h *history) supervise(m *modelMetastore, b *modelBucket, server Config) (writes []string, err error) {
 	p := h.newProcess()
 	p.deniesNotes = steptest.Pick(h.Case, "the notes of copies are denied", false, true)
 	server.Shared = m.shared
@@ -228,14 +228,14 @@ func (h *history) supervise(m *modelMetastore, b *modelBucket, server Server) (w
 	if wasHit {
 		h.note("a fault")
 	}
-	if err != nil && wasHit && !server.mode().Unattended() && !p.wasInterrupted.Load() {
+	if err != nil && wasHit && !(&life{given: server}).mode().Unattended() && !p.wasInterrupted.Load() {
 		err = p.serve(m, b, server)
 	}
 	h.Locked(func() { writes = slices.Clone(p.writes) })
 	return writes, err
 }
 
-func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error {
+func (p *process) serve(m *modelMetastore, b *modelBucket, server Config) error {
 	m.endLeases()
 	opened, ended := make(chan *cluster.Cluster), make(chan error, 1)
 	server.Log, server.Unready = quiet, func(string) {}
@@ -245,7 +245,7 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error 
 	}
 	ctx, cancel := context.WithTimeout(p.Context(), 30*time.Minute)
 	p.Cleanup(cancel)
-	server.RunRestore = func(ctx context.Context, c cluster.Config, o restore.Options) error {
+	server.Observer = func(o *restore.Options) func(*restore.Restored, error) error {
 		progress := o.Progress
 		o.Progress = func(r corerestore.Report) {
 			progress(r)
@@ -254,15 +254,14 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Server) error 
 				cancel()
 			}
 		}
-		_, err := restore.Restore(ctx, c, o)
-		return err
+		return func(_ *restore.Restored, err error) error { return err }
 	}
-	server.Serve = func(ctx context.Context, on *cluster.Cluster) error {
+	server.Roles = func(ctx context.Context, on *cluster.Cluster) (Roles, error) {
 		opened <- on
 		<-ctx.Done()
-		return nil
+		return Roles{}, nil
 	}
-	go func() { ended <- server.Run(ctx) }()
+	go func() { ended <- Run(ctx, server) }()
 	select {
 	case err := <-ended:
 		return err

@@ -67,7 +67,7 @@ func (h *history) leftInUnit() copies.Tokens {
 }
 
 // noteOwn counts a start that must keep some tokens, and ask nothing.
-func (h *history) noteOwn(what string, b *modelBucket, server Server) {
+func (h *history) noteOwn(what string, b *modelBucket, server Config) {
 	if len(b.tokens) > 0 {
 		h.note(what + " with tokens")
 	}
@@ -77,7 +77,7 @@ func (h *history) noteOwn(what string, b *modelBucket, server Server) {
 }
 
 // restoreOther restores a copy or a replica as an operator would, who first gives no choice and follows each refusal.
-func (h *history) restoreOther(m *modelMetastore, b *modelBucket, server Server) {
+func (h *history) restoreOther(m *modelMetastore, b *modelBucket, server Config) {
 	if server.Options.AcceptLoss && b.hasLeftFlag && !b.isTaken {
 		h.followRefusal(m, b, &server)
 	}
@@ -121,7 +121,7 @@ func (h *history) restoreOther(m *modelMetastore, b *modelBucket, server Server)
 var namedConsent = regexp.MustCompile(`--accept-loss=` + restore.GenerationWord + `(\d+)`)
 
 // followRefusal requires that a server's --accept-loss does not count, and gives it the value that the refusal names.
-func (h *history) followRefusal(m *modelMetastore, b *modelBucket, server *Server) {
+func (h *history) followRefusal(m *modelMetastore, b *modelBucket, server *Config) {
 	h.note("a later loss, with --accept-loss left in the unit")
 	_, err := h.supervise(m, b, *server)
 	named := namedConsent.FindStringSubmatch(fmt.Sprint(err))
@@ -173,7 +173,7 @@ func (h *history) loseAgain() {
 		}
 		aside.loseLogObject()
 		m := aside.emptyMetastore()
-		server := Server{Restore: true, TakeOver: !m.shared && steptest.Pick(h.Case, "--take-over", true, false), Options: flags}
+		server := Config{Restore: true, TakeOver: !m.shared && steptest.Pick(h.Case, "--take-over", true, false), Options: flags}
 		if b.hasLeftFlag || flags.AcceptLossOf != 0 {
 			aside.followRefusal(m, b, &server)
 		} else {
@@ -183,7 +183,7 @@ func (h *history) loseAgain() {
 		flags = server.Options
 	}
 	aside.end(true)
-	aside.mustServe(aside.emptyMetastore(), b, Server{Restore: true, Options: flags}) // Without a loss, the flag refuses nothing.
+	aside.mustServe(aside.emptyMetastore(), b, Config{Restore: true, Options: flags}) // Without a loss, the flag refuses nothing.
 }
 
 // loseLogObject kills the server, and damages the only object that has a new token.

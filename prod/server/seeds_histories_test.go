@@ -93,7 +93,7 @@ func (h *history) anyMetastore() *modelMetastore {
 
 func (h *history) create() {
 	m, b := h.emptyMetastore(), h.newBucket()
-	h.mustServe(m, b, Server{})
+	h.mustServe(m, b, Config{})
 	if !m.shared && steptest.Pick(h.Case, "it has moved from a directory", true, false) {
 		m.receipt = "first-move"
 		h.inBucket(b, func(s *store.Store) error { return mirror.MarkTaken(h.Context(), s, m.receipt) })
@@ -199,7 +199,7 @@ func (h *history) restore(b *modelBucket, other *modelMetastore) {
 	if !m.shared && steptest.Pick(h.Case, "in the same directory", true, false) {
 		m.receipt = other.receipt
 	}
-	server := Server{Restore: m.shared || b.isCopy || steptest.Pick(h.Case, "--restore", true, false)}
+	server := Config{Restore: m.shared || b.isCopy || steptest.Pick(h.Case, "--restore", true, false)}
 	server.TakeOver = !server.Restore
 	server.Options.FromCopy, server.Options.AcceptLoss = server.Restore && !m.shared, b.isCopy && m.shared
 	if b.isCopy {
@@ -218,7 +218,7 @@ func (h *history) restore(b *modelBucket, other *modelMetastore) {
 func (h *history) start(m *modelMetastore, b *modelBucket) {
 	h.stop()
 	flag := steptest.Pick(h.Case, "flag", "unattended", "", "--restore")
-	server := Server{Restore: flag == "--restore" || (flag != "" && m.shared), TakeOver: flag == "unattended" && !m.shared}
+	server := Config{Restore: flag == "--restore" || (flag != "" && m.shared), TakeOver: flag == "unattended" && !m.shared}
 	server.Options.FromCopy, server.Options.IssuedTokens = server.Restore && !m.shared, h.leftInUnit()
 	switch isUnattended := server.TakeOver || (server.Restore && m.shared); {
 	case b.isAdoptableBy(m):
@@ -245,7 +245,7 @@ func isOutdated(err error) bool {
 	return shown && state.Outdated()
 }
 
-func (h *history) mustServe(m *modelMetastore, b *modelBucket, server Server) {
+func (h *history) mustServe(m *modelMetastore, b *modelBucket, server Config) {
 	needsNoQuestion, began := m.run == b.run && m.run > 0 && m.place == "served", time.Now()
 	if _, err := h.supervise(m, b, server); err != nil {
 		h.Fatalf("a right start must work: %s: %v", b.name, err)
@@ -275,7 +275,7 @@ func (h *history) mustServe(m *modelMetastore, b *modelBucket, server Server) {
 	}
 }
 
-func (h *history) mustRefuse(m *modelMetastore, b *modelBucket, server Server) {
+func (h *history) mustRefuse(m *modelMetastore, b *modelBucket, server Config) {
 	h.note("a wrong start")
 	if steptest.Pick(h.Case, "the metastore has moved", false, true) { // Its server asks who runs before it opens the bucket.
 		m.place = "moved"

@@ -141,7 +141,7 @@ func never() bool { return false }
 const pauseLasts = 50 * time.Second
 
 // start returns once the server serves all records, or is refused.
-func (s *operatorSeed) start(bucket objects, server Server) error {
+func (s *operatorSeed) start(bucket objects, server Config) error {
 	if s.embedded && s.star == nil {
 		s.meta.ReplaceLeases(func(row core.Row) core.Ms {
 			granted := core.Ms(pauseLasts.Milliseconds())
@@ -158,18 +158,14 @@ func (s *operatorSeed) start(bucket objects, server Server) error {
 	config, opened, ended := s.config(bucket, dead.Load), make(chan *cluster.Cluster), make(chan error, 1)
 	server.Log, server.Unready = config.Log, func(string) {}
 	server.Connect = func(context.Context) (Connection, error) { return Connection{Config: config, Close: func() {}}, nil }
-	server.RunRestore = func(ctx context.Context, c cluster.Config, o restore.Options) error {
-		_, err := restore.Restore(ctx, c, o)
-		return err
-	}
-	server.Serve = func(ctx context.Context, on *cluster.Cluster) error {
+	server.Roles = func(ctx context.Context, on *cluster.Cluster) (Roles, error) {
 		opened <- on
 		<-ctx.Done()
-		return nil
+		return Roles{}, nil
 	}
 	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Hour)
 	s.Cleanup(cancel)
-	go func() { ended <- server.Run(ctx) }()
+	go func() { ended <- Run(ctx, server) }()
 	select {
 	case err := <-ended:
 		return err
@@ -216,7 +212,7 @@ func (s *operatorSeed) serve(ctx context.Context, on *cluster.Cluster, exit func
 
 func (s *operatorSeed) ensureRunning() {
 	if s.star == nil {
-		s.must(s.start(s.home, Server{}))
+		s.must(s.start(s.home, Config{}))
 	}
 }
 
@@ -240,7 +236,7 @@ func (s *operatorSeed) replace() {
 	s.stop()
 	s.emptyMetastore()
 	takeOver := steptest.Pick(s.Case, "--take-over", true, false)
-	s.must(s.start(s.home, Server{TakeOver: takeOver, Restore: !takeOver}))
+	s.must(s.start(s.home, Config{TakeOver: takeOver, Restore: !takeOver}))
 }
 
 func (s *operatorSeed) copy() {
@@ -314,7 +310,7 @@ func (s *operatorSeed) rehearse() {
 	s.meta.Mu.Lock()
 	original := s.meta.World.Clone()
 	s.meta.Mu.Unlock()
-	s.must(s.start(s.target, Server{}))
+	s.must(s.start(s.target, Config{}))
 	s.end(false)
 	time.Sleep(time.Second) // Its last requests land.
 	s.meta.Locked(func() { s.meta.World.Meta = original.Meta })
@@ -322,7 +318,7 @@ func (s *operatorSeed) rehearse() {
 		s.append()
 		s.stop()
 	}
-	if err := s.start(s.target, Server{}); !errors.Is(err, mirror.ErrIncomplete) && !errors.Is(err, gate.ErrForked) {
+	if err := s.start(s.target, Config{}); !errors.Is(err, mirror.ErrIncomplete) && !errors.Is(err, gate.ErrForked) {
 		s.Fatalf("the copy of a rehearsal must be refused: %v", err)
 	}
 	s.target, s.copied = objects{}, false
@@ -342,7 +338,7 @@ func (s *operatorSeed) startsOn(bucket objects, must, may bool) bool {
 	if !must && !may {
 		s.openWithoutProgress(bucket)
 	}
-	err := s.start(bucket, Server{TakeOver: steptest.Pick(s.Case, "--take-over", false, true)})
+	err := s.start(bucket, Config{TakeOver: steptest.Pick(s.Case, "--take-over", false, true)})
 	switch {
 	case err == nil && !must && !may:
 		s.Fatal("no server may start on a bucket that may lack records")

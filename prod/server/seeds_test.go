@@ -23,7 +23,6 @@ import (
 	"nova/prod/cluster"
 	"nova/prod/gate"
 	"nova/prod/meta"
-	"nova/prod/restore"
 	"nova/prod/s2"
 	"nova/prod/star"
 	"nova/prod/store"
@@ -35,14 +34,10 @@ func TestSeedsOfStarts(t *testing.T) {
 	coverage := steptest.Cover(t)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newStartSeed(c)
-		server := &Server{Log: s.config.Log, Unready: func(string) {}, Connect: s.connect, Serve: s.serve}
+		server := Config{Log: s.config.Log, Unready: func(string) {}, Connect: s.connect, Roles: s.serve}
 		flag := steptest.Pick(c, "flag", "--restore", "", "--take-over")
 		server.Restore, server.TakeOver, server.Shared = flag == "--restore", flag == "--take-over", s.shared && flag != "--take-over"
 		server.Options.Cluster = steptest.Pick(c, "--cluster", "", "test")
-		server.RunRestore = func(ctx context.Context, config cluster.Config, o restore.Options) error {
-			_, err := restore.Restore(ctx, config, o)
-			return err
-		}
 		isUnattended := server.TakeOver || server.Restore && server.Shared
 		mayServe := s.state == "current" || s.state == "empty" && flag != "" || isUnattended
 		s.obstacle = steptest.Pick(c, "obstacle", "", "", "", "another name", "a bad file", "a bad flag", "a known copy", "")
@@ -63,7 +58,7 @@ func TestSeedsOfStarts(t *testing.T) {
 		if s.obstacle == "" {
 			s.end = steptest.Pick[error](c, "it ends with", nil, meta.ErrLockLost, s2.Errorf(s2.CodeUnavailable, "later"), errMisconfigured)
 		}
-		steptest.Options(coverage, c, server, "Options") // The seeds of package seeds draw those.
+		steptest.Options(coverage, c, &server, "Options", "Observer") // The seeds of package seeds draw those.
 		want, before := 1, s.generations()
 		if !mayServe {
 			want = 0
@@ -73,9 +68,9 @@ func TestSeedsOfStarts(t *testing.T) {
 		c.Locked(func() { s.untilOutage = steptest.Pick(c, "outage", 1, 0) * (1 + c.Below("at request", 30)) })
 		ctx, cancel := context.WithTimeout(c.Context(), 5*time.Minute)
 		defer cancel()
-		err := server.Run(ctx)
+		err := Run(ctx, server)
 		if mayServe && s.served == 0 && !isUnattended && s.endOutage() { // Its supervisor starts it again.
-			err = server.Run(ctx)
+			err = Run(ctx, server)
 		}
 		if s.served != want || ctx.Err() != nil || !mayServe && (err == nil || !slices.Equal(before, s.generations())) {
 			c.Fatalf("it has served %d times, want %d, and ends with %v; the generations were %q, and are %q",
@@ -86,7 +81,7 @@ func TestSeedsOfStarts(t *testing.T) {
 
 var errMisconfigured = errors.New("a flag or a file is wrong")
 
-// startSeed is also the Database.
+// startSeed is also the Place.
 type startSeed struct {
 	*steptest.Case
 	*memstores.Table
@@ -177,15 +172,16 @@ func (s *startSeed) connect(context.Context) (c Connection, err error) {
 	return c, err
 }
 
-func (s *startSeed) serve(ctx context.Context, on *cluster.Cluster) error {
+func (s *startSeed) serve(ctx context.Context, on *cluster.Cluster) (Roles, error) {
 	s.endOutage()
 	session, err := star.NewSession(on, nil)
 	s.must(err)
 	_, err = session.Lookup(ctx, "b", "s")
 	s.must(errors.Join(err, session.Close(ctx)))
-	err, s.end = s.end, nil
-	s.served++
-	return err
+	ends := make(chan error, 1)
+	ends <- s.end
+	s.end, s.served = nil, s.served+1
+	return Roles{Lost: ends}, nil
 }
 
 func (s *startSeed) isPlace(ctx context.Context, place string) (bool, error) {

@@ -20,7 +20,7 @@ import (
 	"nova/prod/store"
 )
 
-// ErrUnreachable is wrapped by an error of Server.Connect that is worth waiting for.
+// ErrUnreachable is wrapped by an error of Config.Connect that is worth waiting for.
 var ErrUnreachable = errors.New("the metastore does not answer")
 
 // NeedsUpgrade is why a process on a shared metastore of an old format is not ready.
@@ -28,9 +28,8 @@ const NeedsUpgrade = string(start.NeedsUpgrade)
 
 var errFailedRead = errors.New("a read of the metastore has failed")
 
-// Server is the life of a nova serve. It makes, opens or restores the cluster as package start decides,
-// serves it, and begins again if the metastore changes under it.
-type Server struct {
+// Config says which cluster Run serves, and how it may come by it.
+type Config struct {
 	Restore, TakeOver bool // the flags
 	Shared            bool // the metastore is a database, and not a directory
 	// Options has the flags that say what to restore. Those that accept a loss hold only for a metastore that
@@ -41,16 +40,28 @@ type Server struct {
 	RefuseNew error
 	Log       *slog.Logger
 
-	// CheckFiles refuses a file that Serve could not use. It is called before each attempt; nil: there is none.
+	// CheckFiles refuses a file that the roles could not use. It is called before each attempt; nil: there is none.
 	CheckFiles func() error
 	// Connect is called for each attempt, since the database may have lost its schema.
 	Connect func(context.Context) (Connection, error)
-	// RunRestore is restore.Restore with a report for the operator.
-	RunRestore func(context.Context, cluster.Config, restore.Options) error
-	// Serve runs the roles until its context ends, or a part fails.
-	Serve func(context.Context, *cluster.Cluster) error
+	// Observer is told of each restore; nil: nobody is.
+	Observer restore.Observer
+	// Roles says what to run on the open cluster. Its context ends after they have.
+	Roles func(context.Context, *cluster.Cluster) (Roles, error)
 	// Unready is told why the server does not serve, in words that clients may read.
 	Unready func(why string)
+}
+
+// Run is a nova serve. It makes, opens or restores the cluster as package start decides, serves it, and begins again
+// if the metastore changes under it. It returns when ctx ends, or with why the server is refused or has failed.
+func Run(ctx context.Context, c Config) error { return (&life{given: c}).run(ctx) }
+
+// given names a Config where a cluster.Config is embedded too.
+type given = Config
+
+// life is what a server remembers from one attempt to the next.
+type life struct {
+	given
 
 	served       string            // the id of the cluster
 	unexplained  int               // attempts in a row that have failed for no known cause
@@ -95,8 +106,7 @@ const (
 	longestPause = 5 * time.Second
 )
 
-// Run returns when ctx ends, or with why the server is refused or has failed.
-func (s *Server) Run(ctx context.Context) error {
+func (s *life) run(ctx context.Context) error {
 	var said start.Reason
 	var saidAt time.Time
 	for pause := time.Duration(0); ; pause = min(max(2*pause, time.Second), longestPause) {
@@ -120,7 +130,7 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 // attempt ends with Wait or Refuse and an error, or when ctx ends.
-func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ error) {
+func (s *life) attempt(ctx context.Context) (_ start.Decision, served bool, _ error) {
 	if s.CheckFiles != nil {
 		if err := s.CheckFiles(); err != nil {
 			return s.fail(start.Lasting), false, err
@@ -134,7 +144,7 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 	if err := c.CheckReplicas(); err != nil {
 		return s.fail(start.Lasting), false, err
 	}
-	a := &attempt{Server: s, Connection: c}
+	a := &attempt{life: s, Connection: c, Log: s.Log}
 	if d, err := a.prepareInTurn(ctx); err != nil {
 		return d, false, err
 	}
@@ -153,7 +163,7 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 	if s.Shared { // A standby that is promoted under running servers serves the cluster from then on.
 		on.OnEachConnection(a.Place.MarkPlace)
 	}
-	if err = s.Serve(ctx, on); ctx.Err() != nil && on.IsSuperseded() { // Its successor absorbs what its stars could not.
+	if err = s.serve(ctx, on); ctx.Err() != nil && on.IsSuperseded() { // Its successor absorbs what its stars could not.
 		err = nil
 	}
 	if err == nil || ctx.Err() != nil || !s.mode().Unattended() {
@@ -162,7 +172,17 @@ func (s *Server) attempt(ctx context.Context) (_ start.Decision, served bool, _ 
 	return s.fail(cmp.Or(a.classify(ctx, err), start.Fatal)), true, err
 }
 
-func (s *Server) mode() start.Mode {
+func (s *life) serve(ctx context.Context, on *cluster.Cluster) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	roles, err := s.Roles(ctx, on)
+	if err != nil {
+		return err
+	}
+	return Serve(ctx, on, roles)
+}
+
+func (s *life) mode() start.Mode {
 	switch {
 	case s.TakeOver:
 		return start.TakeOver
@@ -174,7 +194,7 @@ func (s *Server) mode() start.Mode {
 	return start.Plain
 }
 
-func (s *Server) fail(how start.Failure) start.Decision {
+func (s *life) fail(how start.Failure) start.Decision {
 	return start.Decide(start.Facts{Mode: s.mode(), Served: s.served != "", Failure: how})
 }
 
@@ -197,7 +217,7 @@ func classify(err error) start.Failure {
 const lastingDenials = 4
 
 // unlessRepeated lets a failure without a known cause pass once, and a bucket's denial several times.
-func (s *Server) unlessRepeated(how start.Failure, err error) start.Failure {
+func (s *life) unlessRepeated(how start.Failure, err error) start.Failure {
 	if how != start.None {
 		s.unexplained = 0
 		return how
@@ -239,7 +259,7 @@ func metastoreBy(err error) (_ start.Metastore, shown bool) {
 // expects notes an answer, and returns start.Facts.Expected. The grace period, four minutes by default,
 // outlasts a restart of the other servers or of their database, and their first start after a restore.
 // A rival does not start it: two that wait would renew it for each other.
-func (s *Server) expects(f start.Facts, d *core.Dials) bool {
+func (s *life) expects(f start.Facts, d *core.Dials) bool {
 	if f.Metastore == start.Superseded && s.superseded.IsZero() {
 		s.superseded = time.Now()
 	}
@@ -255,7 +275,7 @@ func (s *Server) expects(f start.Facts, d *core.Dials) bool {
 	return min(time.Since(s.heardServing), time.Since(s.heardLost)) < grace || !s.restored && time.Since(s.superseded) < grace
 }
 
-// Lock is held until Release. Server.Serve should return what Lost receives: another process has it then.
+// Lock is held until Release. What Lost receives belongs in Roles.Lost: another process has the lock then.
 type Lock interface {
 	Lost() <-chan error
 	Release()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -21,8 +22,9 @@ import (
 
 // attempt gathers the facts of one Connection, and acts on them until the cluster can be opened.
 type attempt struct {
-	*Server
+	*life
 	Connection
+	Log      *slog.Logger // the server's
 	watchdog watchdog
 
 	facts   start.Facts
@@ -316,7 +318,7 @@ func (a *attempt) restore(ctx context.Context, d start.Decision) error {
 	if a.Shared { // No quota ends a restore into a database.
 		c.EtcdQuota = 0
 	}
-	return a.RunRestore(ctx, c, o)
+	return restore.Observed(ctx, c, o, a.Observer)
 }
 
 func (a *attempt) upgrade(ctx context.Context, d start.Decision) error {

@@ -24,12 +24,12 @@ func TestAServerWaitsForABucketThatIsAway(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			defer cancel()
 			fault := &store.Fault{Op: core.KStat, Status: status, Err: errors.New("injected")}
-			s := Server{
+			s := Config{
 				Log:     slog.New(slog.DiscardHandler),
 				Unready: func(string) {},
 				Connect: func(context.Context) (Connection, error) { return Connection{}, fmt.Errorf("store std: %w", fault) },
 			}
-			err := s.Run(ctx)
+			err := Run(ctx, s)
 			if waited := ctx.Err() != nil; err == nil || waited != waits {
 				t.Errorf("status %d: the server ends with %v; it has waited an hour: %t, want %t", status, err, waited, waits)
 			}
@@ -56,17 +56,17 @@ func TestAServerServesOnceItsBucketIsBack(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		var served time.Time
-		s := Server{
+		s := Config{
 			Log:     log,
 			Unready: func(string) {},
 			Connect: func(context.Context) (Connection, error) { return Connection{Config: cfg, Close: func() {}}, nil },
-			Serve: func(context.Context, *cluster.Cluster) error {
+			Roles: func(context.Context, *cluster.Cluster) (Roles, error) {
 				served = time.Now()
 				cancel()
-				return nil
+				return Roles{}, nil
 			},
 		}
-		if err := s.Run(ctx); served.Before(back) {
+		if err := Run(ctx, s); served.Before(back) {
 			t.Errorf("the bucket is back at %v; the server serves at %v, and ends with %v", back, served, err)
 		}
 	})

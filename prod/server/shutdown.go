@@ -57,9 +57,9 @@ type phase struct {
 	end    func(ctx context.Context) error
 }
 
-// Run ends everything. Its error says what did not end in good order; no record that was
+// Stop ends everything. Its error says what did not end in good order; no record that was
 // acknowledged is lost by that.
-func (s *Shutdown) Run() error {
+func (s *Shutdown) Stop() error {
 	for _, l := range s.Listeners {
 		_ = l.Close() // Its server may have closed it.
 	}

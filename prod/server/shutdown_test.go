@@ -23,7 +23,7 @@ func TestAShutdownStopsListeningFirstAndSendsGoAwayLast(t *testing.T) {
 		var closedFirst, goAwayLast bool
 		s.Listeners = []io.Closer{watchedDoor{close: func() { closedFirst = s.Begun().Err() == nil }}}
 		s.Doors = []Door{watchedDoor{shutdown: func() { goAwayLast = s.Begun().Err() != nil && time.Since(began) >= beforeGoAway }}}
-		if err := s.Run(); err != nil || !closedFirst || !goAwayLast {
+		if err := s.Stop(); err != nil || !closedFirst || !goAwayLast {
 			t.Errorf("%v; the listener closed first: %v; GOAWAY came last: %v", err, closedFirst, goAwayLast)
 		}
 	})

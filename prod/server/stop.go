@@ -15,7 +15,7 @@ import (
 	"nova/prod/star"
 )
 
-// Run ends the process in good order. If another server can take its streams, it first
+// Stop ends the process in good order. If another server can take its streams, it first
 //
 //  1. fails /readyz, and tells the others to give it no stream,
 //  2. closes its stars, which acknowledge what they have taken, and
@@ -23,9 +23,9 @@ import (
 //
 // Only then do its listeners close; see Shutdown. The last server ends with a backup instead, if it
 // has an auditor.
-func (p *Process) Run() (err error) {
+func (p *Process) Stop() (err error) {
 	if p.roster == nil {
-		return p.Shutdown.Run()
+		return p.Shutdown.Stop()
 	}
 	p.supervisor.end()
 	view, serves := p.roster.View(), p.started.Load() && !p.broken.Load() && p.service != nil
@@ -35,12 +35,12 @@ func (p *Process) Run() (err error) {
 		p.handOver(func(stars []*star.Star) {
 			only := NewShutdown(p.Log)
 			only.Stars = stars
-			err = only.Run()
+			err = only.Stop()
 		})
 		time.Sleep(min(p.roles.ShutdownDelay, time.Second)) // for the requests that have waited
 		<-delay
 	}
-	err = errors.Join(err, p.Shutdown.Run())
+	err = errors.Join(err, p.Shutdown.Stop())
 	if serves && err == nil && len(p.roles.Auditors) > 0 && !view.HasOtherServer() {
 		if err := p.cluster.LastBackup(context.Background(), lastBackupWithin); err != nil {
 			p.Log.Warn("the server stops without a last backup: nothing is lost, but a restore would take longer", "err", err)
@@ -56,8 +56,8 @@ func (p *Process) Run() (err error) {
 // lastBackupWithin keeps a stop within the 30 seconds that supervisors usually allow.
 const lastBackupWithin = 5 * time.Second
 
-// Kill ends the process as a crash would.
-func (p *Process) Kill() {
+// kill ends the process as a crash would.
+func (p *Process) kill() {
 	for _, d := range p.Doors {
 		_ = d.Close() // Its connections are gone, whatever it says.
 	}

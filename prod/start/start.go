@@ -1,5 +1,5 @@
 // Package start decides what a nova serve does before it serves, and after its metastore has changed
-// under it. It is pure: server.Server gathers the facts, and performs the action.
+// under it. It is pure: server.life gathers the facts, and performs the action.
 //
 // An unattended server, which has Recover or TakeOver, keeps five rules:
 //  1. If one metastore and the bucket work, and no other metastore serves the cluster, service resumes.

@@ -133,9 +133,9 @@ func (s *Status) undoLine() string {
 // windowLine says how far back nova stream recover can go.
 func (s *Status) windowLine() string {
 	if s.Backups.Oldest == 0 {
-		return fmt.Sprintf("the window is %s", Span(s.Backups.UndoWindow))
+		return fmt.Sprintf("the window is %s", human.Rounded(s.Backups.UndoWindow))
 	}
-	return fmt.Sprintf("the window is %s: nova stream recover can go back to %s", Span(s.Backups.UndoWindow), Moment(s.Backups.Oldest))
+	return fmt.Sprintf("the window is %s: nova stream recover can go back to %s", human.Rounded(s.Backups.UndoWindow), human.Moment(s.Backups.Oldest))
 }
 
 // tellFloor says so if a deletion that is due at a time rests on a row that the backups lack.

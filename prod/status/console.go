@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"nova/internal/drawing"
+	"nova/internal/human"
 	"nova/prod/usage"
 )
 
@@ -122,12 +123,12 @@ func (p *Console) serveStatus(w http.ResponseWriter, _ *http.Request) {
 // answer is an answer to why, or the reason why there is none.
 type answer struct {
 	Explanation
-	Now     Moment
+	Now     human.Moment
 	Problem string
 }
 
 func (p *Console) serveWhy(w http.ResponseWriter, r *http.Request) {
-	a := answer{Now: Moment(nowMs())}
+	a := answer{Now: human.Moment(nowMs())}
 	what := strings.TrimSpace(r.FormValue("what"))
 	err := p.ask(r.Context(), func(ctx context.Context, o *Overview) (err error) {
 		a.Explanation, err = o.Why(ctx, what)
@@ -144,12 +145,12 @@ type list struct {
 	Streams []Stream
 	More    bool
 	Begin   string
-	Now     Moment
+	Now     human.Moment
 	Problem string
 }
 
 func (p *Console) serveStreams(w http.ResponseWriter, r *http.Request) {
-	l := list{Begin: strings.TrimSpace(r.FormValue("begin")), Now: Moment(nowMs())}
+	l := list{Begin: strings.TrimSpace(r.FormValue("begin")), Now: human.Moment(nowMs())}
 	err := p.ask(r.Context(), func(ctx context.Context, o *Overview) (err error) {
 		l.Streams, l.More, err = o.Streams(ctx, l.Begin, rowsShown)
 		return err

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"nova/core"
+	"nova/internal/human"
 	"nova/prod/s2"
 	"nova/prod/usage"
 )
@@ -48,7 +49,7 @@ type basinTable struct {
 	Measured  core.Ms // 0: not yet
 	Partial   bool    // see s2.BasinUsage
 	Estimated bool
-	Now       Moment
+	Now       human.Moment
 	Problem   string
 }
 
@@ -94,7 +95,7 @@ func (p *Console) serveBasins(w http.ResponseWriter, r *http.Request) {
 		t.Largest, err = stored.Largest.Named(ctx, o)
 		return err
 	})
-	if t.Now = Moment(nowMs()); err != nil {
+	if t.Now = human.Moment(nowMs()); err != nil {
 		t.Problem = p.config.problem(err)
 	}
 	render(w, "basins", t)

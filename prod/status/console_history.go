@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/internal/human"
 )
 
 // point is one look at the cluster, for the charts. Numbers below zero are not known.
@@ -94,7 +95,7 @@ func chartOf(title string, points []point, now core.Ms, value func(*point) float
 	for i := range points {
 		from, most = min(from, points[i].at), max(most, value(&points[i]))
 	}
-	c.Since = Span(now-from).String() + " ago"
+	c.Since = human.Rounded(now-from).String() + " ago"
 	if most > 0 {
 		c.Most = text(most)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/human"
 	"nova/prod/admin"
 	"nova/prod/cluster"
 	"nova/prod/meta"
@@ -32,7 +33,7 @@ type statusView struct {
 func viewOf(s *Status, points []point) statusView {
 	v := statusView{Status: s, Backups: s.metastoreBackupLine(), Copy: s.copyLine(), Pauses: pausesOf(s.Pauses), Usage: s.Usage.lines(s.metastoreName()), Charts: []chart{
 		chartOf("Garbage, waiting to be deleted", points, s.At, func(p *point) float64 { return p.garbage }, func(v float64) string { return Bytes(v).String() }),
-		chartOf("Oldest work that is due", points, s.At, func(p *point) float64 { return p.lag }, func(v float64) string { return Span(v).String() }),
+		chartOf("Oldest work that is due", points, s.At, func(p *point) float64 { return p.lag }, func(v float64) string { return human.Rounded(v).String() }),
 		chartOf(s.metastoreName()+" in use", points, s.At, func(p *point) float64 { return p.etcd }, func(v float64) string { return Bytes(v).String() }),
 		chartOf("S3 requests a second", points, s.At, func(p *point) float64 { return p.requests }, func(v float64) string { return fmt.Sprintf("%.1f", v) }),
 	}}
@@ -50,7 +51,7 @@ func viewOf(s *Status, points []point) statusView {
 
 // words are what the page's parts say things with: the words of the commands.
 var words = template.FuncMap{
-	"ago":     func(at core.Ms, now Moment) string { return ago(at, core.Ms(now)) },
+	"ago":     func(at core.Ms, now human.Moment) string { return ago(at, core.Ms(now)) },
 	"auditor": func(a Auditor) string { return "holds " + shards(a.Shards) + " of every duty" },
 	"bytes":   func(n int64) string { return Bytes(n).String() },
 	"clock":   func(at core.Ms) string { return time.UnixMilli(int64(at)).UTC().Format("15:04:05") + " UTC" },
@@ -59,9 +60,9 @@ var words = template.FuncMap{
 	"linked":  linked,
 	"member":  func(s *Status, m meta.Member) string { return s.memberLine(&m) },
 	"meta":    (*Status).metastoreName,
-	"moment":  func(at core.Ms) string { return Moment(at).String() },
+	"moment":  func(at core.Ms) string { return human.Moment(at).String() },
 	"short":   short,
-	"span":    func(n core.Ms) string { return Span(n).String() },
+	"span":    func(n core.Ms) string { return human.Rounded(n).String() },
 	"star":    func(n admin.Node) string { return strings.TrimPrefix(starLine(&n, nil), n.Name+"  ") },
 	"when":    When,
 	"number":  number,

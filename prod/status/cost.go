@@ -1,6 +1,10 @@
 package status
 
-import "fmt"
+import (
+	"fmt"
+
+	"nova/internal/human"
+)
 
 // Prices are what a store charges for 1,000 requests, in dollars. Deletes are taken to be free.
 type Prices struct {
@@ -36,7 +40,7 @@ func (u *Usage) costLine() string {
 	prices := fmt.Sprintf("at $%g for 1,000 PUTs or LISTs and $%g for 1,000 GETs", u.PutPrice, u.GetPrice)
 	rate := "the last minute's rate"
 	if u.averagedFor > 0 {
-		rate = "the average rate of the last " + Span(u.averagedFor).String()
+		rate = "the average rate of the last " + human.Rounded(u.averagedFor).String()
 	}
 	line := fmt.Sprintf("$%.2f a month for requests at %s, %s", u.MonthlyCost, rate, prices)
 	if u.observed < costKnownAfter {

@@ -37,12 +37,12 @@ func (d *Deletions) Print(to io.Writer, all bool) error {
 	fmt.Fprintln(w, "DUTY\tOBJECTS\tLAST\tWHY")
 	for q := range keys.Queue(keys.Queues) {
 		if objects[q] > 0 {
-			fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", q, objects[q], Moment(last[q]), reasonOf(q.String()))
+			fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", q, objects[q], human.Moment(last[q]), reasonOf(q.String()))
 		}
 	}
 	for _, client := range []bool{true, false} {
 		if n := int64(streams[client]); n > 0 {
-			_, _ = fmt.Fprintf(w, "teardown\t%s\t%s\teach had been deleted %s\n", count(n, "stream", "streams"), Moment(last[keys.Teardown]), deletedBy(client))
+			_, _ = fmt.Fprintf(w, "teardown\t%s\t%s\teach had been deleted %s\n", count(n, "stream", "streams"), human.Moment(last[keys.Teardown]), deletedBy(client))
 		}
 	}
 	if err := w.Flush(); err != nil {
@@ -61,21 +61,21 @@ func reach(begins core.Ms) string {
 	if begins == 0 {
 		return "nothing: no auditor has deleted anything lately"
 	}
-	return Moment(begins).String()
+	return human.Moment(begins).String()
 }
 
 func (d *Deletions) printNames(to io.Writer) {
 	for i := range d.All {
 		e := &d.All[i]
 		for _, name := range e.Streams {
-			_, _ = fmt.Fprintf(to, "%s  %s  stream %s, deleted %s\n", Moment(e.At), e.Duty, human.Quote(name), deletedBy(slices.Contains(e.ByClient, name)))
+			_, _ = fmt.Fprintf(to, "%s  %s  stream %s, deleted %s\n", human.Moment(e.At), e.Duty, human.Quote(name), deletedBy(slices.Contains(e.ByClient, name)))
 		}
 		for _, k := range e.Keys {
 			until := ""
 			if k.Last != "" {
 				until = " to " + k.Last
 			}
-			fmt.Fprintf(to, "%s  %s  %s%s\n", Moment(e.At), e.Duty, k.First, until)
+			fmt.Fprintf(to, "%s  %s  %s%s\n", human.Moment(e.At), e.Duty, k.First, until)
 		}
 	}
 }

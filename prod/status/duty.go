@@ -104,18 +104,18 @@ func (d *Duty) follow(now core.Ms, works []auditlog.Work, auditors []Auditor, pa
 		d.State, d.Why = Failing, fmt.Sprintf("its work failed %s in the last minutes, and nothing was done: the auditors' logs say why",
 			human.Count(failed, "time"))
 	case failed > 0 && failed >= done && d.Oldest > behind:
-		d.State, d.Why = Failing, fmt.Sprintf("some of its work has failed for %s: the auditors' logs say why", Span(d.Oldest))
+		d.State, d.Why = Failing, fmt.Sprintf("some of its work has failed for %s: the auditors' logs say why", human.Rounded(d.Oldest))
 	case d.Due == 0:
 		d.State = Idle
 	case len(auditors) == 0:
 		d.State, d.Why = Still, "no auditor runs"
 	case d.Oldest > long && now-d.LastDone > long:
 		d.State, d.Why = Still, fmt.Sprintf("%s due, the oldest since %s, and nothing was done for %s: do the auditors' logs say why?",
-			human.Count(d.Due, "marker"), Span(d.Oldest), Span(min(now-d.LastDone, d.Oldest)))
+			human.Count(d.Due, "marker"), human.Rounded(d.Oldest), human.Rounded(min(now-d.LastDone, d.Oldest)))
 	case d.Grown > 0:
 		d.State = Behind
 		d.Why = fmt.Sprintf("its backlog has grown by %s in %s, and will not clear at this load: add auditors or processors, or see docs/alerts/NovaBacklogGrowing.md",
-			human.Count(d.Grown, "marker"), Span(grownFor))
+			human.Count(d.Grown, "marker"), human.Rounded(grownFor))
 	default:
 		d.State = AtWork
 	}

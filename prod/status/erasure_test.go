@@ -9,6 +9,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/human"
 	"nova/internal/testkit/tier"
 	"nova/prod/api/unfinished"
 	"nova/prod/auditor"
@@ -54,7 +55,7 @@ func TestAnErasureIsConfirmed(t *testing.T) {
 			for ; b.hasBytes("personal data"); time.Sleep(2 * time.Minute) {
 				e := b.why(o, what, "")
 				if !strings.Contains(e.State, "bytes may remain until") || cluster.WallClock() > promised+2*o.Dials.PollEvery {
-					t.Fatalf("at %s the bytes exist, were to go by %s, and:\n%s", Moment(cluster.WallClock()), Moment(promised), text(&e))
+					t.Fatalf("at %s the bytes exist, were to go by %s, and:\n%s", human.Moment(cluster.WallClock()), human.Moment(promised), text(&e))
 				}
 				var last core.Ms
 				for _, f := range e.Facts {

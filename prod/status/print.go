@@ -24,7 +24,7 @@ func (s *Status) Print(to io.Writer) error {
 	if s.ID != "" {
 		fmt.Fprintf(&b, "   cluster %q (%s)", s.Name, s.ID)
 	}
-	fmt.Fprintf(&b, "   %s\n", Moment(s.At))
+	fmt.Fprintf(&b, "   %s\n", human.Moment(s.At))
 	for _, r := range s.Reasons {
 		fmt.Fprintf(&b, "  ! %s\n", human.EscapeLine(r))
 	}
@@ -78,7 +78,7 @@ func (s *Status) behind() string {
 	if last.Name == "" { // GC's markers and the hints for stars have no time.
 		return markers + " past due."
 	}
-	return fmt.Sprintf("%s past due, the oldest for %s (%s).", markers, Span(last.Oldest), last.Name)
+	return fmt.Sprintf("%s past due, the oldest for %s (%s).", markers, human.Rounded(last.Oldest), last.Name)
 }
 
 // head is the word that begins the first of several lines.
@@ -210,14 +210,14 @@ func (s *Status) printDuties(b io.Writer) error {
 		d := &s.Duties[i]
 		oldest, rate, next := "-", "-", "-"
 		if d.Oldest > 0 {
-			oldest = Span(d.Oldest).String()
+			oldest = human.Rounded(d.Oldest).String()
 		}
 		if d.PerHour > 0 {
 			rate = fmt.Sprint(d.PerHour)
 		}
 		switch {
 		case d.Due > 0 && d.Clear > 0:
-			next = "clear in " + Span(d.Clear).String()
+			next = "clear in " + human.Rounded(d.Clear).String()
 		case d.Next > 0:
 			next = When(d.Next, s.At)
 		}
@@ -277,7 +277,7 @@ func pausesOf(all []auditor.Pause) (lines []string) {
 		if len(names) == keys.Queues {
 			what = "all duties"
 		}
-		lines = append(lines, fmt.Sprintf("%s paused by %s until %s: %s", what, human.Quote(first.By), Moment(first.Until), human.Quote(first.Reason)))
+		lines = append(lines, fmt.Sprintf("%s paused by %s until %s: %s", what, human.Quote(first.By), human.Moment(first.Until), human.Quote(first.Reason)))
 	}
 	return lines
 }

@@ -77,7 +77,7 @@ func (o *Overview) judgeRecoveries(s *Status) {
 
 func (o *Overview) holdLine(h restore.Held) string {
 	if h.Basin == "" {
-		return fmt.Sprintf("a recovery that does not name its stream holds all garbage until %s, or until it has finished", Moment(h.Until))
+		return fmt.Sprintf("a recovery that does not name its stream holds all garbage until %s, or until it has finished", human.Moment(h.Until))
 	}
 	token := ""
 	if h.Provisional { // Its names lack the token's prefix.
@@ -85,7 +85,7 @@ func (o *Overview) holdLine(h restore.Held) string {
 	}
 	return fmt.Sprintf("the unfinished recovery of %s holds all garbage until %s. Aborting it would delete its copy, and give up "+
 		"the records that only its hold keeps. If it has stopped, resume it%s: %s",
-		nameOf(h.Basin, h.Stream), Moment(h.Until), token, recoverCommand(o.config.Spell, h.Recovery))
+		nameOf(h.Basin, h.Stream), human.Moment(h.Until), token, recoverCommand(o.config.Spell, h.Recovery))
 }
 
 // closedLine has no command, because only a hold knows the source and the time.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/access/tenant"
 	"nova/prod/budget"
@@ -180,7 +181,7 @@ func usageOf(members []meta.Member, reports []usage.Report, quota int64) Usage {
 	}
 	u.observed = longest.Observed
 	if lead := u.Disk.Unproven.Lead; lead > 0 {
-		u.Notes = append(u.Notes, "the server's clock has moved on by "+Span(lead).String()+" without a time service, as over a reboot, so older records "+
+		u.Notes = append(u.Notes, "the server's clock has moved on by "+human.Rounded(lead).String()+" without a time service, as over a reboot, so older records "+
 			"expire that much later: synchronise the clock, or if it is right, remove objects/.clock in --data")
 	}
 	slices.Sort(u.Notes)
@@ -209,7 +210,7 @@ func (u *Usage) problems(c *Config) (all []string) {
 	case space.Reaches(core.RefuseCreates):
 		all = append(all, u.filling(c, "new streams are refused"))
 	case space.Reaches(core.RewriteSooner) && u.FullIn >= 0 && u.FullIn < warnFullIn:
-		all = append(all, u.filling(c, "at this rate appends are refused in "+Span(u.FullIn).String()))
+		all = append(all, u.filling(c, "at this rate appends are refused in "+human.Rounded(u.FullIn).String()))
 	}
 	for _, refusal := range []error{u.Disk.Admit(), u.MetastoreDisk.Admit()} {
 		if refusal != nil {
@@ -224,11 +225,11 @@ func (u *Usage) problems(c *Config) (all []string) {
 
 // historyProblems reports old revisions that stay too long, or go too early. Pebble keeps one while it is being read.
 func (u *Usage) historyProblems(c *Config) (all []string) {
-	stays := fmt.Sprintf("%s has not been compacted for %s: %s", c.metastoreName(), Span(u.Uncompacted), remedy.StartCompaction.For(c.Setup))
+	stays := fmt.Sprintf("%s has not been compacted for %s: %s", c.metastoreName(), human.Rounded(u.Uncompacted), remedy.StartCompaction.For(c.Setup))
 	goes := "compaction overtakes the backups"
 	if u.pebble {
 		stays = fmt.Sprintf("Pebble has kept one revision for %s, and its files keep the rows that were deleted since: "+
-			"let the backup or command that reads it finish, or restart the server", Span(u.Uncompacted))
+			"let the backup or command that reads it finish, or restart the server", human.Rounded(u.Uncompacted))
 		goes = "the backups pause for so long that Pebble drops their revision"
 	}
 	if u.Uncompacted > warnUncompacted {
@@ -310,7 +311,7 @@ func (u *Usage) lines(metastore string) []usageLine {
 	if u.Compacted {
 		history = "compacted"
 		if u.Uncompacted >= minute {
-			history += ", but not in the last " + Span(u.Uncompacted).String()
+			history += ", but not in the last " + human.Rounded(u.Uncompacted).String()
 		}
 	}
 	growth, s3 := "none above the peak of the last hour", cmp.Or(strings.Join(requests, ", "), "none")
@@ -321,7 +322,7 @@ func (u *Usage) lines(metastore string) []usageLine {
 		s3 = growth
 	case u.Growth > 0:
 		if growth = Bytes(u.Growth*3600).String() + " an hour"; u.FullIn > 0 {
-			growth += fmt.Sprintf("; at this rate too full for appends (%d%%) in %s", core.RefuseAppends, Span(u.FullIn))
+			growth += fmt.Sprintf("; at this rate too full for appends (%d%%) in %s", core.RefuseAppends, human.Rounded(u.FullIn))
 		}
 	}
 	lines := []usageLine{{holdsName, strings.Join(holds, ", ")}}

@@ -217,7 +217,7 @@ func (e *Explanation) Print(to io.Writer) error {
 	for _, f := range e.Facts {
 		at := ""
 		if f.At > 0 {
-			at = Moment(f.At).String()
+			at = human.Moment(f.At).String()
 		}
 		_, _ = fmt.Fprintf(w, "  %s\t%s\n", at, human.EscapeLine(f.Text))
 	}

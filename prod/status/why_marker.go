@@ -10,6 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/cluster"
 )
@@ -56,7 +57,7 @@ func (o *Overview) whyMarker(ctx context.Context, key string) (Explanation, erro
 	at, times := o.ripe(&due, row)
 	now := cluster.WallClock()
 	if at <= now {
-		e.is("due since %s", Span(now-at))
+		e.is("due since %s", human.Rounded(now-at))
 	} else {
 		e.is("waits: due %s", When(at, now))
 	}
@@ -65,7 +66,7 @@ func (o *Overview) whyMarker(ctx context.Context, key string) (Explanation, erro
 		o.tellFloor(ctx, &e, marker, at)
 	}
 	if times > 0 {
-		e.tell(0, "its work failed %s. It is tried again at least every %s: the auditors' logs say why it fails", count(int64(times), "time", "times"), Span(o.Dials.BackoffMax))
+		e.tell(0, "its work failed %s. It is tried again at least every %s: the auditors' logs say why it fails", count(int64(times), "time", "times"), human.Rounded(o.Dials.BackoffMax))
 	}
 	return e, nil
 }

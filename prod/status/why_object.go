@@ -9,6 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/admin"
 	"nova/prod/cluster"
@@ -165,8 +166,8 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 			e.watched("marker", "the marker of its batch, and then that of the trim-check", 0, 0)
 			return nil
 		}
-		e.is("garbage: it goes in %s at the latest", Span(2*grace))
-		e.tell(0, "all of its records are in objects of their own streams. The next trim-check notes that, and one read grace of %s later the slot is deleted", Span(grace))
+		e.is("garbage: it goes in %s at the latest", human.Rounded(2*grace))
+		e.tell(0, "all of its records are in objects of their own streams. The next trim-check notes that, and one read grace of %s later the slot is deleted", human.Rounded(grace))
 		e.watched("ref", "refs of its streams", 0, now)
 		e.watched("marker", "the marker of its batch, and then that of the trim-check", 0, 0)
 		e.goes(now + 2*grace)
@@ -184,7 +185,7 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 	default:
 		e.is("in use: its records wait for their rewrite, %s", When(batch.Ready, now))
 		e.tell(batch.Birth, "its records got their refs: streams read them here")
-		e.tell(batch.Ready, "the duty denorm rewrites them into objects of their own streams. Then the slot goes, one read grace of %s later", Span(grace))
+		e.tell(batch.Ready, "the duty denorm rewrites them into objects of their own streams. Then the slot goes, one read grace of %s later", human.Rounded(grace))
 		e.watched("ref", "refs of its streams", batch.Birth, max(batch.Ready, now))
 		e.watched("marker", marker, 0, 0)
 		e.goes(max(batch.Ready, now) + grace)

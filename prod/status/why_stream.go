@@ -10,6 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/admin"
 	"nova/prod/api/unfinished"
@@ -52,7 +53,7 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 		return e, err
 	}
 	if s.MaxAge > 0 {
-		e.tell(0, "its records are dropped when they are older than %s", Span(s.MaxAge))
+		e.tell(0, "its records are dropped when they are older than %s", human.Rounded(s.MaxAge))
 	}
 	if s.Cipher != format.Plain {
 		e.tell(0, "its records are encrypted with keys that only its clients have")
@@ -60,7 +61,7 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 	if unfinished.Stream(&s) != "" {
 		e.tell(0, "%s", o.closedLine(Closed{s.Bucket, s.Name}))
 	} else if s.DeleteOnEmpty > 0 {
-		e.tell(0, "it is deleted once it is empty and has had no append for %s", Span(s.DeleteOnEmpty))
+		e.tell(0, "it is deleted once it is empty and has had no append for %s", human.Rounded(s.DeleteOnEmpty))
 	}
 	if star, err := o.leader(ctx, id); err != nil {
 		return e, err

@@ -16,6 +16,7 @@ import (
 	"nova/core/keys"
 	corerestore "nova/core/restore"
 	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/servertest"
 	"nova/internal/testkit/tier"
 	"nova/prod/api"
 	"nova/prod/auditor"
@@ -25,7 +26,6 @@ import (
 	"nova/prod/s2"
 	"nova/prod/server"
 	"nova/prod/star"
-	"nova/prod/streams"
 )
 
 // testCluster is a server with a star and an auditor, on stores in memory.
@@ -60,17 +60,15 @@ func newLimitedCluster(t *testing.T, limits api.TenantLimits) *testCluster {
 	on, err := cluster.Open(t.Context(), c.config)
 	must(t, err)
 	c.on = on
-	life, end := context.WithCancel(context.Background())
-	process, stopServing := server.New(c.config.Log), func() {}
-	_, err = process.Start(life, on, server.Roles{
+	stopServing := func() {}
+	running, err := servertest.Start(context.Background(), on, server.Roles{
 		Stars: []star.Config{{ID: "star"}}, Auditors: []auditor.Config{{ID: "auditor"}}, TenantLimits: limits,
-		Declare: func(context.Context, *streams.Service) error { return nil },
 		Listen: func(api *http.ServeMux) (string, error) {
 			c.url, stopServing = s.Serve(api)
 			return c.url, nil
 		},
 	})
-	t.Cleanup(func() { c.over.CloseIdleConnections(); end(); stopServing(); process.Kill(); on.Close() })
+	t.Cleanup(func() { c.over.CloseIdleConnections(); running.Kill(); stopServing(); on.Close() })
 	must(t, err)
 	c.api, err = client.New(c.url, client.Over(c.over))
 	must(t, err)

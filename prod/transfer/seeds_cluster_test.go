@@ -14,6 +14,7 @@ import (
 	"nova/core/keys"
 	"nova/internal/shipped"
 	"nova/internal/testkit/memstores"
+	"nova/internal/testkit/servertest"
 	"nova/internal/testkit/steptest"
 	"nova/prod/client"
 	"nova/prod/cluster"
@@ -22,7 +23,6 @@ import (
 	"nova/prod/server"
 	"nova/prod/star"
 	"nova/prod/store"
-	"nova/prod/streams"
 )
 
 const homeBasin, newBasin, tenantPrefix = "home-basin", "new-basin", "acme/"
@@ -46,21 +46,21 @@ func newSeedCluster(c *steptest.Case) *seedCluster {
 		Meta: memstores.NewTable(&dials, call), Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true,
 		S3: store.Config{Backend: s.bucket}, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 	}
-	ctx, process := c.Context(), server.New(s.config.Log)
+	ctx := c.Context()
 	_, err := cluster.Init(ctx, s.config, cluster.InitOptions{Name: "test"})
 	must(c, err)
 	s.on, err = cluster.Open(ctx, s.config)
 	must(c, err)
-	c.Cleanup(func() {
-		process.Kill()
-		s.on.Close()
-	})
-	_, err = process.Start(ctx, s.on, server.Roles{
-		Stars: []star.Config{{ID: "star"}}, Declare: func(context.Context, *streams.Service) error { return nil },
+	running, err := servertest.Start(context.Background(), s.on, server.Roles{
+		Stars: []star.Config{{ID: "star"}},
 		Listen: func(api *http.ServeMux) (string, error) {
 			s.link.api = api
 			return "", nil
 		},
+	})
+	c.Cleanup(func() {
+		running.Kill()
+		s.on.Close()
 	})
 	must(c, err)
 	s.api = s.link.client(0)

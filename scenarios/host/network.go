@@ -219,8 +219,7 @@ type process struct {
 
 	strays bool // its address of the buckets leads to empty ones
 
-	kill  chan fault // ends its service
-	ended error      // why that has last ended
+	ended error // why that has last ended
 
 	// Of a nova serve:
 	lives atomic.Bool            // it has not exited

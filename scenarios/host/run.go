@@ -179,13 +179,14 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 // keep runs a process at a node again and again, until ctx ends.
-func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, n *node, p *process, c *cluster.Cluster)) {
+func (r *run) keep(ctx context.Context, n *node, roles func(*node, *process, *cluster.Cluster) server.Roles) {
 	for life := 1; ctx.Err() == nil; life++ {
 		p := r.newProcess(n, life)
 		if c := r.open(ctx, p); c != nil {
 			p.runs.Store(true)
-			live(ctx, n, p, c)
-			p.runs.Store(false)
+			serving, end := r.untilEnded(ctx, n, p)
+			_ = server.Serve(serving, c, r.judged(ctx, serving, n, p, roles(n, p, c))) // p.ended has the error.
+			end()
 			c.Close()
 		}
 		sleep(ctx, 50*time.Millisecond)
@@ -196,20 +197,20 @@ func (r *run) keep(ctx context.Context, n *node, live func(ctx context.Context, 
 }
 
 func (r *run) newProcess(n *node, life int) *process {
-	p := &process{name: fmt.Sprintf("%s#%d", n.name, life), node: n, faults: r.net.faultLog, kill: n.kill}
+	p := &process{name: fmt.Sprintf("%s#%d", n.name, life), node: n, faults: r.net.faultLog}
 	p.ahead = core.Ms(r.net.between(0, time.Duration(r.shape.skew))) - r.shape.skew/2
 	n.p.Store(p)
 	return p
 }
 
-// star is the life of a star's process.
-func (r *run) star(ctx context.Context, n *node, p *process, c *cluster.Cluster) {
+// star returns the roles of a star's process.
+func (r *run) star(n *node, p *process, c *cluster.Cluster) server.Roles {
 	others := api.StarTransport(nil).(*http.Transport)
 	others.DialContext = r.dialStars(p)
-	defer others.CloseIdleConnections()
 	parts, first := server.New(c.Log), n.door.Load() == nil || r.shape.deployed
 	roles := server.Roles{API: api.Config{Stars: others, Domain: domain}, Tokens: cmp.Or(p.tokensFile, r.tokensFile), Together: r.shape.together, ShutdownDelay: r.shape.shutdownDelay}
-	roles.TenantLimits = r.shape.tenants
+	roles.Process, roles.TenantLimits = parts, r.shape.tenants
+	roles.Ended = func(error) { others.CloseIdleConnections() }
 	name := n.name
 	if r.shape.takesOver && !p.isPlain {
 		name = backup.ReplaceableName + "-" + name
@@ -244,66 +245,80 @@ func (r *run) star(ctx context.Context, n *node, p *process, c *cluster.Cluster)
 		}
 		return err
 	}
-	r.live(ctx, n, c, parts, roles)
+	return roles
 }
 
-// auditor is the life of an auditor's process.
-func (r *run) auditor(ctx context.Context, n *node, _ *process, c *cluster.Cluster) {
+// auditor returns the roles of an auditor's process.
+func (r *run) auditor(n *node, _ *process, c *cluster.Cluster) server.Roles {
 	parts := server.New(c.Log)
-	r.live(ctx, n, c, parts, server.Roles{Auditors: []auditor.Config{r.auditorConfig(n.name)}})
-	for _, a := range parts.Auditors {
-		if err := a.Err(); err != nil && !r.refusesMetastore(err) {
-			r.s.blame("an auditor has ended: " + err.Error())
+	return server.Roles{Process: parts, Auditors: []auditor.Config{r.auditorConfig(n.name)}, Ended: func(error) {
+		for _, a := range parts.Auditors {
+			if err := a.Err(); err != nil && !r.refusesMetastore(err) {
+				r.s.blame("an auditor has ended: " + err.Error())
+			}
 		}
-	}
+	}}
 }
 
-// live runs a process until ctx ends, a part fails, or a fault ends it, perhaps during its start.
-// Unless it is killed, it ends in good order.
-func (r *run) live(ctx context.Context, n *node, c *cluster.Cluster, parts *server.Process, roles server.Roles) {
-	life, stop := context.WithCancel(ctx)
-	var killed atomic.Bool
-	p := n.p.Load()
-	var earlier []*injection
-	r.s.locked(func() { earlier, n.ends = n.ends, nil })
+// untilEnded returns the context of a process, which a fault may end, perhaps during its start. Unless the fault kills
+// the process, that ends in good order.
+func (r *run) untilEnded(ctx context.Context, n *node, p *process) (_ context.Context, end func()) {
+	life, stop := context.WithCancelCause(ctx)
 	go func() {
 		select {
-		case how := <-p.kill:
-			end := r.net.add(&injection{fault: how, touched: n.name, seenBy: []*process{p}})
-			r.s.locked(func() { n.ends = append(n.ends, end) })
-			killed.Store(how == starKilled || how == auditorKilled)
-			stop()
+		case how := <-n.kill:
+			runs := p.runs.Load()
+			if p.dead.Store(how == starKilled && !runs); runs {
+				end := r.net.add(&injection{fault: how, touched: n.name, seenBy: []*process{p}})
+				r.s.locked(func() { n.ends = append(n.ends, end) })
+			}
+			if how == starKilled || how == auditorKilled {
+				stop(server.ErrKilled)
+			}
+			stop(nil)
 		case <-life.Done():
 		}
 	}()
-	if _, err := parts.Start(life, c, roles); err != nil && life.Err() == nil {
-		r.s.blame(fmt.Sprintf("process %s did not start: %v", n.name, err))
+	return life, func() { stop(nil) }
+}
+
+// judged adds to the roles of a process the checks of its start and of its end. ctx lasts as long as processes are wanted.
+func (r *run) judged(ctx, life context.Context, n *node, p *process, roles server.Roles) server.Roles {
+	p.runs.Store(true)
+	var earlier []*injection
+	r.s.locked(func() { earlier, n.ends = n.ends, nil })
+	var stopping time.Time
+	roles.Started = func(string) error {
+		r.net.end(earlier...)
+		p.serves.Store(true)
+		return nil
 	}
-	r.net.end(earlier...)
-	p.serves.Store(true)
-	defer func() {
-		if jobs := parts.Counters.Objections.Load(); jobs > 0 {
+	roles.Stopping = func(cause error) {
+		if p.serves.Swap(false) {
+			p.ended = cause
+		} else if r.net.end(earlier...); life.Err() == nil {
+			r.s.blame(fmt.Sprintf("process %s did not start: %v", n.name, cause))
+		}
+		r.log.Info("a process ends", "process", n.name, "err", p.ended)
+		stopping = time.Now()
+	}
+	release := roles.Ended
+	roles.Ended = func(err error) {
+		defer p.runs.Store(false)
+		release(err)
+		p.ended = cmp.Or(p.ended, err)
+		hinders := func(i *injection) bool { // A freeze can outlast the other faults.
+			frozen := i.fault == processFroze && i.seenBy[0] == p && i.lasts(stopping) && errors.Is(err, context.DeadlineExceeded)
+			return frozen || i.isFailure() && (r.net.faulty.Load() || ctx.Err() == nil)
+		}
+		if err != nil && !r.refusesMetastore(err) && !r.net.excuses(disorderlyEnd, since(stopping), hinders) {
+			r.s.blame(fmt.Sprintf("process %s did not end in good order: %v", n.name, err))
+		}
+		if jobs := roles.Process.Counters.Objections.Load(); jobs > 0 {
 			r.s.blame(fmt.Sprintf("the guard of %s has objected to %d jobs, which the log names", p.name, jobs))
 		}
-	}()
-	p.ended = parts.Wait(life, nil)
-	p.serves.Store(false)
-	r.log.Info("a process ends", "process", n.name, "err", p.ended)
-	stop()
-	if killed.Load() {
-		parts.Kill()
-		return
 	}
-	began := time.Now()
-	err := parts.Run()
-	p.ended = cmp.Or(p.ended, err)
-	hinders := func(i *injection) bool { // A freeze can outlast the other faults.
-		frozen := i.fault == processFroze && i.seenBy[0] == p && i.lasts(began) && errors.Is(err, context.DeadlineExceeded)
-		return frozen || i.isFailure() && (r.net.faulty.Load() || ctx.Err() == nil)
-	}
-	if err != nil && !r.refusesMetastore(err) && !r.net.excuses(disorderlyEnd, since(began), hinders) {
-		r.s.blame(fmt.Sprintf("process %s did not end in good order: %v", n.name, err))
-	}
+	return roles
 }
 
 // newMemory returns that of a process, which checkReturned will judge.

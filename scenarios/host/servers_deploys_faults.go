@@ -23,7 +23,7 @@ import (
 type launch struct {
 	*process
 	config *cluster.Config
-	server *server.Server
+	server *server.Config
 	exits  func(error) // expects that the process exits by itself; or nil
 }
 

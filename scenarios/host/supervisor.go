@@ -184,7 +184,6 @@ func (r *run) starsInUse() []*node {
 func (r *run) supervise(ctx context.Context, n *node) {
 	for life := 1; ctx.Err() == nil; life++ {
 		p := r.newProcess(n, life)
-		p.kill = make(chan fault, 1)
 		if r.serveOnce(ctx, n, p) != nil {
 			sleep(ctx, 2*time.Second)
 		}
@@ -194,25 +193,16 @@ func (r *run) supervise(ctx context.Context, n *node) {
 
 // serveOnce is the life of one process. It returns an error if that has ended by itself.
 func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
-	life, end := context.WithCancel(ctx)
+	life, end := r.untilEnded(ctx, n, p)
 	defer end()
 	p.lives.Store(true)
 	defer p.lives.Store(false)
-	go func() {
-		select {
-		case how := <-n.kill:
-			p.dead.Store(how == starKilled && !p.runs.Load())
-			p.kill <- how
-			end()
-		case <-life.Done():
-		}
-	}()
 	config := r.config(p)
 	r.s.locked(func() { p.address = n.address })
 	database := sharedDatabase{r.s.database(r.net, p, p.address)}
 	config.Meta = database
 	r.engine.describe(&config, r.shape.takesOver)
-	server := server.Server{
+	given := server.Config{
 		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: !r.shape.takesOver, Log: config.Log,
 		Options: restore.Options{IssuedTokens: r.leftInUnit()},
 		CheckFiles: func() (err error) {
@@ -224,25 +214,20 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 		Connect: func(context.Context) (server.Connection, error) {
 			return server.Connection{Config: config, Name: "the database", Place: database, Close: func() {}}, nil
 		},
-		RunRestore: func(ctx context.Context, c cluster.Config, o restore.Options) error {
-			return r.runRestore(ctx, n, c, o)
-		},
-		Serve: func(_ context.Context, c *cluster.Cluster) error {
+		Observer: r.restoreObserver(n, config.Log),
+		Roles: func(serving context.Context, c *cluster.Cluster) (server.Roles, error) {
 			c.Journal, c.Memory = r.turns, r.newMemory()
 			p.waits.Store(nil)
-			p.runs.Store(true)
-			defer p.runs.Store(false)
-			r.star(ctx, n, p, c)
-			return p.ended
+			return r.judged(ctx, serving, n, p, r.star(n, p, c)), nil
 		},
 		Unready: func(why string) { p.waits.Store(&why) },
 	}
 	var change func(*launch)
-	l := launch{process: p, config: &config, server: &server}
+	l := launch{process: p, config: &config, server: &given}
 	if r.s.locked(func() { change = n.change }); change != nil {
 		change(&l)
 	}
-	err := server.Run(life)
+	err := server.Run(life, given)
 	if life.Err() != nil {
 		if errors.Is(err, gate.ErrSuperseded) && errors.Is(err, p.ended) {
 			r.s.blame(fmt.Sprintf("server %s is replaced while it stops, and fails: %v", p.name, err))
@@ -262,23 +247,26 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	return err
 }
 
-// runRestore lets r.strikesRestorer hit a server that has begun its generation.
-func (r *run) runRestore(ctx context.Context, n *node, c cluster.Config, o restore.Options) error {
-	progress, p := o.Progress, n.p.Load()
-	defer p.restores.Store(0)
-	o.Progress = func(report corerestore.Report) {
-		p.restores.Store(report.Generation)
-		if progress(report); report.Phase == corerestore.Waiting {
-			if strike := r.strikesRestorer.Swap(nil); strike != nil {
-				(*strike)(n)
+// restoreObserver lets r.strikesRestorer hit a server that has begun its generation, and judges the result.
+func (r *run) restoreObserver(n *node, log *slog.Logger) restore.Observer {
+	return func(o *restore.Options) func(*restore.Restored, error) error {
+		progress, p := o.Progress, n.p.Load()
+		o.Progress = func(report corerestore.Report) {
+			p.restores.Store(report.Generation)
+			if progress(report); report.Phase == corerestore.Waiting {
+				if strike := r.strikesRestorer.Swap(nil); strike != nil {
+					(*strike)(n)
+				}
 			}
 		}
+		return func(report *restore.Restored, err error) error {
+			defer p.restores.Store(0)
+			r.checkOwnBucket(report)
+			log.Info("a restore has ended", "generation", report.Generation, "err", err)
+			if len(report.Losses) > 0 || err != nil && strings.Contains(err.Error(), "--accept-loss") {
+				r.s.blame(fmt.Sprintf("a restore reports losses: %q, %v", report.Losses, err))
+			}
+			return err
+		}
 	}
-	report, err := restore.Restore(ctx, c, o)
-	r.checkOwnBucket(&report)
-	c.Log.Info("a restore has ended", "generation", report.Generation, "err", err)
-	if len(report.Losses) > 0 || err != nil && strings.Contains(err.Error(), "--accept-loss") {
-		r.s.blame(fmt.Sprintf("a restore reports losses: %q, %v", report.Losses, err))
-	}
-	return err
 }

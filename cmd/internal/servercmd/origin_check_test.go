@@ -37,7 +37,7 @@ func (s *deletable) CreateStream(context.Context, string, s2.CreateStream, strin
 // refuses every request under another site's name (DNS rebinding)
 func TestNoPageOfAnotherSiteReachesAServer(t *testing.T) {
 	w := newWeb(slog.New(slog.DiscardHandler))
-	defer func() { _ = w.Run() }()
+	defer func() { _ = w.Stop() }()
 	star := &deletable{}
 	address, err := w.serve("127.0.0.1:0", "clients", api.New(api.Config{Service: star, Ending: w.Begun(), Log: w.Log}))
 	if err != nil {

@@ -1,5 +1,3 @@
-// Package server assembles a process from stars, auditors and the API. cmd/nova runs it on sockets,
-// and scenarios/host on simulated connections.
 package server
 
 import (
@@ -16,9 +14,9 @@ import (
 	"nova/core"
 	"nova/prod/access/tenant"
 	"nova/prod/api"
-	"nova/prod/auditor"
 	"nova/prod/client"
 	"nova/prod/cluster"
+	"nova/prod/journal"
 	"nova/prod/roster"
 	"nova/prod/s2"
 	"nova/prod/star"
@@ -26,7 +24,7 @@ import (
 	"nova/prod/usage"
 )
 
-// Process is the running parts of one process. Each part joins the Shutdown as it starts, so Run
+// Process is the running parts of one process. Each part joins the Shutdown as it starts, so Stop
 // also ends a process whose start has failed.
 type Process struct {
 	*Shutdown
@@ -38,7 +36,9 @@ type Process struct {
 	started  atomic.Bool // Until then the process is not ready.
 	wasReady atomic.Bool
 
-	// Start sets these.
+	journal *journal.Journal // if Serve has opened one
+
+	// start sets these.
 	cluster *cluster.Cluster
 	roles   Roles
 	roster  *roster.Roster
@@ -46,7 +46,7 @@ type Process struct {
 	tokens  *api.Tokens
 	url     string
 
-	// Start, then the supervisor, and then Run change Stars and Auditors. They hold parts for that.
+	// start, then the supervisor, and then Stop change Stars and Auditors. They hold parts for that.
 	parts                sync.Mutex
 	serving              [core.Classes]atomic.Pointer[star.Star]
 	supervisor, reporter task
@@ -101,28 +101,8 @@ func (p *Process) NewServer(l net.Listener, h http.Handler) *http.Server {
 	return s
 }
 
-// Roles is what a process runs. Without stars, only Auditors is read.
-type Roles struct {
-	Auditors []auditor.Config
-	Stars    []star.Config // at most one of a class
-	API      api.Config    // Start sets all but Domain, Location and Stars.
-	Tokens   string        // the file of tokens; "": everything is allowed
-	// TenantLimits bound what the holders of issued tokens use of this process.
-	TenantLimits api.TenantLimits
-	// Together keeps streams on one server; see streams.Service.
-	Together bool
-	// ShutdownDelay is how long a balancer needs to notice that /readyz fails.
-	ShutdownDelay time.Duration
-	// Settings are the values, by flag, that nova status compares between servers.
-	Settings map[string]string
-	// Listen serves the API, and returns the URL at which other stars reach it.
-	Listen func(api *http.ServeMux) (url string, err error)
-	// Declare creates basins and streams before the process is ready.
-	Declare func(context.Context, *streams.Service) error
-}
-
-// Start starts the roles on an open cluster, and returns the URL of the stars.
-func (p *Process) Start(ctx context.Context, on *cluster.Cluster, r Roles) (url string, err error) {
+// start starts the roles on an open cluster, and returns the URL of the stars.
+func (p *Process) start(ctx context.Context, on *cluster.Cluster, r Roles) (url string, err error) {
 	go func() { p.Fail(on.WatchFormat()) }() // It returns nil only once the cluster is closed.
 	if r.API.Stars == nil {
 		r.API.Stars = api.StarTransport(nil)
@@ -174,8 +154,10 @@ func (p *Process) startServer(ctx context.Context, on *cluster.Cluster, r Roles)
 	if err := p.startStars(); err != nil {
 		return err
 	}
-	if err := r.Declare(ctx, p.service); err != nil {
-		return err
+	if r.Declare != nil {
+		if err := r.Declare(ctx, p.service); err != nil {
+			return err
+		}
 	}
 	beginBasins(ctx, p.service, p.Log)
 	return nil
