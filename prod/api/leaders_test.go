@@ -18,37 +18,11 @@ import (
 
 	"nova/core"
 	"nova/internal/testkit/memory"
+	"nova/internal/testkit/memstores"
 	"nova/prod/api"
-	"nova/prod/meta"
 	"nova/prod/roster"
 	"nova/prod/s2"
 )
-
-// rosterRows is a metastore that holds only the rows of a roster.
-type rosterRows struct {
-	meta.Database
-	rows sync.Map
-}
-
-func (m *rosterRows) Rows(_ context.Context, _ int64, from, end string, _ int) (r core.Reply, _ error) {
-	for _, value := range m.rows.Range {
-		if row := value.(core.Row); from <= row.Key && row.Key < end {
-			r.Rows = append(r.Rows, row)
-		}
-	}
-	return r, nil
-}
-
-type rosterSession struct {
-	meta.Session
-	meta *rosterRows
-}
-
-func (s rosterSession) Txn(_ context.Context, writes []core.Write) (core.Reply, error) {
-	key := writes[0].Version.Key
-	s.meta.rows.Store(key, core.Row{Version: core.Version{Key: key, Rev: 1}, Val: writes[0].Val})
-	return core.Reply{Outcome: core.OK}, nil
-}
 
 // pair is the servers "a" and "b", which know each other by their rosters and share the stream "x".
 // At first "a" leads it.
@@ -73,15 +47,15 @@ var errTestMove = s2.Errorf(s2.CodeHotServer, "the test has moved the stream")
 func newPair(t *testing.T) *pair {
 	p := &pair{t: t, store: serviceWith(t, "x"), servers: map[string]*server{}, stop: map[string]context.CancelFunc{}, endTerm: func() {}}
 	p.moveTo("a")
-	meta, stars := &rosterRows{}, api.StarTransport(nil).(*http.Transport)
+	meta, stars := memstores.NewReliableTable(), api.StarTransport(nil).(*http.Transport)
 	p.stars = stars
 	stars.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		return p.servers[strings.TrimSuffix(address, ":80")].dial(ctx, network, address)
 	}
 	for _, name := range []string{"a", "b"} {
-		r := roster.New(roster.Config{ID: name, Meta: meta, Session: rosterSession{meta: meta}, Now: func() core.Ms { return 1 }})
+		r := roster.New(roster.Config{ID: name, Meta: meta, Session: meta, Now: func() core.Ms { return 1 }})
 		r.Join(t.Context(), func(m *roster.Process) { m.Name, m.URL = name, "http://"+name })
-		defer func() { time.Sleep(time.Millisecond); _ = r.Refresh(t.Context()) }() // rosterRows never fails.
+		defer func() { time.Sleep(time.Millisecond); _ = r.Refresh(t.Context()) }() // The table never fails.
 		ending, stop := context.WithCancel(context.Background())
 		t.Cleanup(stop)
 		p.stop[name] = stop

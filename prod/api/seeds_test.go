@@ -167,14 +167,14 @@ func newSeed(c *steptest.Case) *seed {
 	}
 	s.stars = api.StarTransport(nil).(*http.Transport)
 	s.stars.DialContext = dial
-	meta, domain := &rosterRows{}, steptest.Pick(c, "domain", "", "nova.invalid")
+	meta, domain := memstores.NewReliableTable(), steptest.Pick(c, "domain", "", "nova.invalid")
 	for i, name := range []string{"a", "b"} {
 		s.clients[i] = &http.Transport{DialContext: dial, Protocols: new(http.Protocols), DisableCompression: true}
 		s.clients[i].ExpectContinueTimeout = time.Minute
 		s.clients[i].MaxConnsPerHost = i // Concurrent first requests over HTTP/2 would each open their own.
 		s.clients[i].Protocols.SetHTTP1(i == 0)
 		s.clients[i].Protocols.SetUnencryptedHTTP2(i == 1)
-		r := roster.New(roster.Config{ID: name, Meta: meta, Session: rosterSession{meta: meta}, Now: func() core.Ms { return 1 }})
+		r := roster.New(roster.Config{ID: name, Meta: meta, Session: meta, Now: func() core.Ms { return 1 }})
 		r.Join(c.Context(), func(m *roster.Process) { m.Name, m.URL = name, "http://"+name })
 		s.servers[i] = s.serve(api.Config{
 			Service: seedService{Service: s.store, seed: s, index: i}, Roster: r, Stars: s, Domain: domain, Usage: uncounted{}, Log: c.Logger(),

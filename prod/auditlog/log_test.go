@@ -1,7 +1,6 @@
 package auditlog
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -14,35 +13,10 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/memstores"
 	"nova/internal/testkit/tier"
-	"nova/prod/meta"
 	"nova/prod/meta/leases"
 )
-
-// notebook is a metastore in memory, of which a diary needs little.
-type notebook struct{ rows map[string]string }
-
-func (n *notebook) Get(context.Context, []string) ([]core.Reply, error) { return nil, nil }
-
-func (n *notebook) Scan(_ context.Context, from, end string, _ int) (r core.Reply, err error) {
-	for key, val := range n.rows {
-		if key >= from && key < end {
-			r.Rows = append(r.Rows, core.Row{Version: core.Version{Key: key}, Val: val})
-		}
-	}
-	return r, nil
-}
-
-func (n *notebook) Txn(_ context.Context, ws []core.Write) (core.Reply, error) {
-	for _, w := range ws {
-		n.rows[w.Version.Key] = w.Val
-	}
-	return core.Reply{}, nil
-}
-
-func (n *notebook) Watch(context.Context, string, string, func(string)) {}
-
-func (n *notebook) Close(context.Context) error { return nil }
 
 // Slots that follow each other are one range, whatever the order and the number of stores in
 // which they were deleted.
@@ -72,7 +46,7 @@ func TestDeletionsAreJoined(t *testing.T) {
 // auditor that starts again goes on after the last page.
 func TestADiaryIsBounded(t *testing.T) {
 	tier.Long(t)
-	n := &notebook{map[string]string{}}
+	n := memstores.NewReliableTable()
 	begin := func() *Log {
 		return &Log{auditor: "a", meta: n, now: func() core.Ms { return core.Ms(time.Now().UnixMilli()) }, log: slog.New(slog.DiscardHandler)}
 	}
@@ -88,11 +62,13 @@ func TestADiaryIsBounded(t *testing.T) {
 		}
 		d.write(t.Context())
 	}
-	if len(n.rows) != keys.DiaryPages {
-		t.Errorf("%d rows", len(n.rows))
+	rows := n.Apply(core.Scan("a", "z", 1000)).Rows
+	if len(rows) != keys.DiaryPages {
+		t.Errorf("%d rows", len(rows))
 	}
 	bytes, found := 0, false
-	for key, val := range n.rows {
+	for _, row := range rows {
+		key, val := row.Key, row.Val
 		bytes += len(val)
 		if _, page, _ := keys.ParseDiary(key); page == 0 {
 			continue
@@ -112,16 +88,18 @@ func TestADiaryIsBounded(t *testing.T) {
 
 // A server with its own metastore decides at each start how long the pages are to stay.
 func TestPagesOutlastRestartsForTwoDays(t *testing.T) {
-	n, now := &notebook{map[string]string{}}, core.Ms(0)
+	n, now := memstores.NewReliableTable(), core.Ms(0)
 	d := &Log{auditor: "serve", meta: n, now: func() core.Ms { return now }, log: slog.New(slog.DiscardHandler)}
 	for _, now = range []core.Ms{hour - 1000, hour} {
 		d.changed, d.deleted = true, []deletedKey{{keys.Reap, "data/b/x"}}
 		d.write(t.Context())
 	}
-	if len(n.rows) != 2 {
-		t.Fatalf("there are %d pages, want the first and one of deletions", len(n.rows))
+	rows := n.Apply(core.Scan("a", "z", 1000)).Rows
+	if len(rows) != 2 {
+		t.Fatalf("there are %d pages, want the first and one of deletions", len(rows))
 	}
-	for key, val := range n.rows {
+	for _, row := range rows {
+		key, val := row.Key, row.Val
 		for start, want := range map[core.Ms]core.Ms{0: 2 * day, hour: 2 * day, hour + day: day, hour + 2*day: 0, 9 * day: 0} {
 			if left := leases.Left(core.Row{Version: core.Version{Key: key}, Val: val}, leases.AuditLogLife, start); left != want {
 				t.Errorf("a start at %d keeps %s for %d ms, want %d", start, key, left, want)
@@ -132,8 +110,4 @@ func TestPagesOutlastRestartsForTwoDays(t *testing.T) {
 	if left := leases.Left(report, day, hour); left != 0 {
 		t.Errorf("a start keeps a report of usage for %d ms", left)
 	}
-}
-
-func (n *notebook) ScanMany(ctx context.Context, scans []core.Op) ([]core.Reply, error) {
-	return meta.ScanInTurn(ctx, n, scans)
 }

@@ -9,12 +9,13 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/testkit/memstores"
 	"nova/prod/meta/leases"
 )
 
 // Auditor a restarts every seven hours. Auditor b ends after the first day.
 func TestTheRewritesOfADayOutliveRestarts(t *testing.T) {
-	book, now := &notebook{map[string]string{}}, 1000*day
+	book, now := memstores.NewReliableTable(), 1000*day
 	start := func(name string) *Log {
 		return &Log{auditor: name, Process: fmt.Sprint(name, now), meta: book, now: func() core.Ms { return now }}
 	}
@@ -35,7 +36,7 @@ func TestTheRewritesOfADayOutliveRestarts(t *testing.T) {
 	}
 	var works []Work
 	for _, name := range []string{"a", "b"} {
-		work, err := leases.DecodePage[Work](book.rows[keys.Diary(name, 0)])
+		work, err := leases.DecodePage[Work](book.Apply(core.Get(keys.Diary(name, 0))).Val)
 		if err != nil || len(work.Rewrites) != 24 {
 			t.Errorf("the page of %s has %d hours: %v", name, len(work.Rewrites), err)
 		}

@@ -209,7 +209,7 @@ func (s *seed) checkDeletions() {
 // A backlog grows, stays, shrinks or is cleared, for some minutes each.
 func TestSeedsOfBacklogs(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
-		book := &notebook{map[string]string{}}
+		book := memstores.NewReliableTable()
 		d := &Log{auditor: "a", meta: book, pause: countEvery, now: wallClock}
 		for q := range d.work {
 			d.work[q].trend.passEnded = time.Now()
@@ -248,7 +248,7 @@ func TestSeedsOfBacklogs(t *testing.T) {
 				want = Growth{Rising: true, Grown: 6 * slope, For: 180_000, Behind: true}
 			}
 			d.write(c.Context())
-			work, _ := leases.DecodePage[Work](book.rows[keys.Diary("a", 0)]) // There may be none.
+			work, _ := leases.DecodePage[Work](book.Apply(core.Get(keys.Diary("a", 0))).Val) // There may be none.
 			if got := work.Duties["retention"].Growth; got != want || d.IsBehind() != want.Behind {
 				c.Fatalf("the growth is %+v, want %+v; behind: %t", got, want, d.IsBehind())
 			}

@@ -19,10 +19,6 @@ const (
 	testkit = "internal/testkit/..."
 	// memstores implements interfaces of prod over sim/world.
 	memstores = "internal/testkit/memstores"
-	// commands is the layer between prod and cmd: the work of commands that host seeds run too.
-	commands = "internal/commands/..."
-	// metastore implements interfaces of prod, as a peer of prod/meta/etcd.
-	metastore = "prod/meta/pebble/..."
 )
 
 // layer says what the packages of one folder may import of this module, and of
@@ -36,7 +32,9 @@ type layer struct {
 }
 
 // layers says what each folder may import. ARCHITECTURE.md has the outline.
-var layers = []layer{
+var layers = slices.Concat(outsideProd, product())
+
+var outsideProd = []layer{
 	{folder: "core", pure: true, tests: []string{"core/plain", "sim/world"}},
 	{folder: "core/plain", may: []string{"core"}},
 	{folder: "core/format", pure: true, may: []string{"core"}, tests: []string{"core/plain"}},
@@ -44,25 +42,23 @@ var layers = []layer{
 	{folder: "core/plan", pure: true, may: []string{"core", "core/format", "core/keys"}, tests: []string{"core/plain"}},
 	{folder: "core/protocol/...", pure: true, may: []string{"core", "core/format", "core/keys", "core/plan", "core/protocol/..."}, tests: []string{"internal/testkit/machinetest", "core/plain", "sim/world"}},
 	{folder: "core/...", pure: true, may: []string{"core/..."}, tests: []string{"internal/testkit/machinetest", "sim/world"}},
-	{folder: "drawing"},
+	{folder: "internal/drawing"},
+	{folder: "internal/inuse"},
+	{folder: "internal/latency"},
+	{folder: "internal/parallel"},
+	{folder: "internal/positions", may: []string{"internal/linefile", "internal/wholefile"}, foreign: []string{"github.com/google/renameio"}},
+	{folder: "internal/streak"},
+	{folder: "internal/via"},
 	{folder: "internal/child"},
 	{folder: "internal/components", may: []string{"internal/failures"}},
 	{folder: "internal/failures"},
 	{folder: "sim/runner", may: []string{"core/law", "faults", "internal/human", "internal/remedy", "sim", "sim/..."}},
 	{folder: "internal/testkit/certtest"},
-	{folder: "prod/datadir", may: []string{"core", "core/backup", "core/keys", "prod/meta/pebble", "internal/retry", "internal/wholefile"}, tests: []string{"core/format"}, foreign: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/google/renameio", "go.etcd.io", "go.uber.org/zap", "golang.org/x/time", "google.golang.org"}},
-	{folder: "prod/meta/leases", pure: true, may: []string{"core", "core/format", "core/keys"}},
-	{folder: "prod/meta", may: []string{"core", "core/backup"}, tests: []string{"core/format", "core/keys", "internal/testkit/machinetest"}},
-	{folder: "prod/meta/pebble", may: []string{"core", "prod/meta/leases", "internal/remedy", "prod/meta", "prod/driver"}, tests: []string{"core/backup", "core/format", "core/keys", "sim/world"}, foreign: []string{"github.com/cockroachdb/pebble"}},
-	{folder: "prod/meta/pebble/etcdsocket", may: []string{"core", "core/keys", "prod/meta/pebble", "prod/meta/etcd"}, tests: []string{"prod/driver"}, foreign: []string{"github.com/cockroachdb/pebble", "go.etcd.io", "go.uber.org/zap", "google.golang.org"}},
 	{folder: "internal/reload", may: []string{"internal/wholefile"}, foreign: []string{"github.com/aws"}},
-	{folder: "prod/store/provider/...", may: []string{"core", "prod/store/provider", "internal/reload", "internal/wholefile"}, foreign: []string{"github.com/Azure/azure-sdk-for-go", "golang.org/x/oauth2", "golang.org/x/time"}},
 	{folder: "internal/remedy"},
-	{folder: "internal/retry", may: []string{"internal/retry"}},
 	{folder: "internal/testkit/tier/...", may: []string{"internal/testkit/tier"}},
 	{folder: "internal/vfs"},
 	{folder: "internal/testkit/memfs", may: []string{"internal/vfs"}},
-	{folder: commands, may: []string{"core/...", "internal/human", "internal/sizes", "prod/..."}, tests: []string{memstores, "internal/testkit/steptest"}, foreign: []string{"golang.org/x/sync"}},
 	{folder: "internal/retry"},
 	{folder: "internal/sizes"},
 	{folder: "internal/shipped", may: []string{"core"}},
@@ -82,6 +78,10 @@ var layers = []layer{
 	{folder: "internal/loadgen"},
 	{folder: "internal/testkit/machinetest", may: []string{"core", "core/format", "core/keys", "core/law", "internal/newcluster", "sim/world"}},
 	{folder: memstores, may: []string{"core/...", "prod/store/provider", "prod/meta", "prod/driver", "prod/store", "sim/checks", "sim/world"}, foreign: []string{"k8s.io/utils"}},
+	{folder: "internal/testkit/clustertest", may: []string{"core", "internal/remedy", "internal/shipped", memstores, "prod/cluster", "prod/driver", "prod/meta"}},
+	{folder: "internal/testkit/servertest", may: []string{"prod/cluster", "prod/server"}},
+	{folder: "internal/testkit/embeddedtest", may: []string{"prod/embedded"}},
+	{folder: "internal/testkit/memory", may: []string{"core/...", "internal/s2name", "prod/api", "prod/s2"}},
 	{folder: "internal/newcluster", may: []string{"core", "core/format", "core/keys", "core/plan"}},
 	{folder: "internal/model", pure: true},
 	{folder: "faults/mutants", may: []string{"internal/failures", "core/...", "faults/..."}, tests: []string{"internal/components", "sim"}},
@@ -96,13 +96,94 @@ var layers = []layer{
 	{folder: "sim/record", may: []string{"internal/linefile", "internal/wholefile", "core/...", "faults", "sim", "sim/world"}, tests: []string{"sim/clients"}},
 	{folder: "sim/coverage", may: []string{"core/...", "faults/...", "sim"}, tests: []string{"sim/clients"}},
 	{folder: "sim/replay", may: []string{"internal/human", "internal/wholefile", "core/...", "core/plain", "faults/...", "sim/..."}},
-	{folder: "sim/...", may: []string{"internal/failures", "internal/human", "internal/newcluster", "core/...", "core/plain", "drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
-	{folder: "prod/start", pure: true},
-	{folder: "prod/access/tenant", pure: true, may: []string{"core"}},
-	{folder: "prod/meta/postgres", may: []string{"core", "internal/human", "internal/remedy", "internal/sizes", "internal/retry", "internal/wholefile", "prod/driver"}, tests: []string{"internal/testkit/certtest", "internal/testkit/pgtest", "internal/testkit/steptest"}, foreign: []string{"github.com/jackc/pgservicefile", "github.com/jackc/pgx"}},
-	{folder: "prod/...", may: []string{"internal/human", "internal/linefile", "internal/child", "prod/datadir", "internal/format0", "prod/meta/leases", "prod/store/provider/...", "internal/reload", "internal/remedy", "internal/retry", "internal/shipped", "internal/sizes", "internal/vfs", "internal/retry", "internal/wholefile", "internal/s2name", "core/...", "core/plain", "drawing", "prod/..."}, tests: []string{"internal/testkit/backlog", "internal/testkit/steptest", "internal/testkit/memfs", "internal/testkit/certtest", memstores, "internal/model", "internal/newcluster"}, foreign: []string{"*"}},
+	{folder: "sim/...", may: []string{"internal/failures", "internal/human", "internal/newcluster", "core/...", "core/plain", "internal/drawing", "faults/...", "sim/..."}, foreign: []string{"github.com/tidwall/btree", "golang.org/x/sync"}},
 	{folder: "scenarios/...", may: []string{"..."}, foreign: []string{"*"}},
 	{folder: "cmd/...", may: []string{"..."}, foreign: []string{"*"}},
+}
+
+// above, in the table of prod, stands for every earlier row. belowAPI leaves out the HTTP API.
+const above, belowAPI = "above", "above, except the API"
+
+// prodTable says what each package of prod may import of prod, beside its own subfolders. prod/README.md has its job.
+var prodTable = []layer{
+	{folder: "s2"},
+	{folder: "client/...", may: []string{"s2"}},
+	{folder: "budget"},
+	{folder: "journal"},
+	{folder: "start", pure: true},
+	{folder: "meta"},
+	{folder: "meta/leases", pure: true},
+	{folder: "meta/etcd", may: []string{"meta"}},
+	{folder: "meta/postgres", may: []string{"meta"}, foreign: []string{"github.com/jackc"}},
+	{folder: "meta/pebble", may: []string{"meta", "meta/leases"}, foreign: []string{"github.com/cockroachdb/pebble"}, tests: []string{"sim/world"}},
+	{folder: "meta/pebble/etcdsocket", may: []string{"meta/pebble", "meta/etcd"}},
+	{folder: "driver", may: []string{"meta", "budget"}},
+	{folder: "store/provider"},
+	{folder: "store/azure", may: []string{"store/provider"}},
+	{folder: "store/gcs", may: []string{"store/provider"}},
+	{folder: "store", may: []string{"driver", "store/provider"}},
+	{folder: "store/dir", may: []string{"store", "driver"}},
+	{folder: "store/seeds"},
+	{folder: "cache", may: []string{"store/...", "driver"}},
+	{folder: "mirror", may: []string{"store/...", "driver"}},
+	{folder: "conformance", may: []string{"store", "driver", "meta"}},
+	{folder: "datadir", may: []string{"meta/...", "store/..."}},
+	{folder: "embedded", may: []string{"datadir"}},
+	{folder: "roster", may: []string{"meta"}},
+	{folder: "access/tenant", pure: true},
+	{folder: "access", may: []string{"access/tenant", "roster", "s2"}},
+	{folder: "pressure/...", may: []string{"access/...", "driver", "meta"}},
+	{folder: "usage", may: []string{above}},
+	{folder: "auditlog", may: []string{"meta", "meta/leases"}},
+	{folder: "gate", may: []string{"driver", "meta"}},
+	{folder: "api/...", may: []string{"access/...", "budget", "roster", "s2"}},
+	{folder: "star/records", may: []string{belowAPI}},
+	{folder: "star/ingest", may: []string{belowAPI}},
+	{folder: "star/readahead", may: []string{belowAPI}},
+	{folder: "cluster", may: []string{"access/...", "auditlog", "budget", "cache", "driver", "gate", "journal", "meta", "mirror", "pressure/...", "store", "usage"}},
+	{folder: "star/...", may: []string{belowAPI}},
+	{folder: "auditor", may: []string{belowAPI}},
+	{folder: "admin/...", may: []string{belowAPI}},
+	{folder: "restore/...", may: []string{belowAPI}},
+	{folder: "streams", may: []string{above}},
+	{folder: "status", may: []string{above}},
+	{folder: "server", may: []string{above}},
+	{folder: "transfer", may: []string{above}},
+	{folder: "seeds"},
+}
+
+// forProd is what every package of prod may import outside it, unless it is pure.
+var forProd = []string{
+	"core/...", "internal/child", "internal/drawing", "internal/format0", "internal/human", "internal/inuse", "internal/latency",
+	"internal/linefile", "internal/parallel", "internal/positions", "internal/reload", "internal/remedy", "internal/retry", "internal/s2name",
+	"internal/shipped", "internal/sizes", "internal/streak", "internal/vfs", "internal/via", "internal/wholefile",
+}
+
+// product returns the layers of prodTable.
+func product() (all []layer) {
+	var earlier []string
+	for _, row := range prodTable {
+		l := layer{folder: "prod/" + row.folder, pure: row.pure, may: []string{"core", "core/format", "core/keys"}}
+		if !l.pure {
+			l.may, l.foreign = append([]string{l.folder}, forProd...), row.foreign
+			if l.foreign == nil {
+				l.foreign = []string{"*"}
+			}
+		}
+		l.tests = append([]string{"prod/...", testkit, "internal/model", "internal/newcluster"}, row.tests...)
+		for _, other := range row.may {
+			switch other {
+			case above:
+				l.may = append(l.may, earlier...)
+			case belowAPI:
+				l.may = append(l.may, slices.DeleteFunc(slices.Clone(earlier), func(f string) bool { return f == "prod/api/..." })...)
+			default:
+				l.may = append(l.may, "prod/"+other)
+			}
+		}
+		all, earlier = append(all, l), append(earlier, l.folder)
+	}
+	return all
 }
 
 // testOnly is what any test file may import.
@@ -142,7 +223,7 @@ func judge(pkg, imported string, isTest bool) string {
 		inner, ok = ".", true
 	}
 	if ok {
-		if holds("internal/...", pkg) && holds("prod/...", inner) && !holds(testkit, pkg) && !holds(commands, pkg) && !holds(metastore, pkg) { // Whatever the table says.
+		if holds("internal/...", pkg) && holds("prod/...", inner) && !holds(testkit, pkg) { // Whatever the table says.
 			return fmt.Sprintf("%s serves several layers, so not even its tests may import %s", pkg, imported)
 		}
 		if holds(testkit, inner) && !isTest && !holds(testkit, pkg) && !holds("scenarios/...", pkg) {
@@ -283,7 +364,20 @@ func TestTheTableRefuses(t *testing.T) {
 		{"scenarios", "nova/prod/store", true, false},
 		{"cmd/nova", "nova/sim", false, false},
 		{"internal/format0", "nova/prod/s2", false, true},
-		{"prod/datadir", "nova/prod/meta/etcd", true, true},
+		{"internal/human", "nova/prod/s2", true, true},
+		{"prod/meta/etcd", "nova/prod/meta/postgres", false, true},
+		{"prod/driver", "nova/prod/store", false, true},
+		{"prod/cluster", "nova/prod/star", false, true},
+		{"prod/star/ingest", "nova/prod/cluster", false, true},
+		{"prod/star", "nova/prod/api", false, true},
+		{"prod/star", "nova/prod/cluster", false, false},
+		{"prod/auditor", "nova/prod/admin", false, true},
+		{"prod/streams", "nova/prod/api", false, false},
+		{"prod/start", "time", false, true},
+		{"prod/start", "nova/internal/retry", false, true},
+		{"prod/meta/leases", "sync", false, true},
+		{"prod/access/tenant", "os", false, true},
+		{"prod/internal/new", "fmt", false, true},
 		{"prod/cluster", "nova/internal/testkit/memstores", true, false},
 		{"cmd/nova", "nova/internal/testkit/memstores", false, true},
 		{"cmd/internal/servercmd", "nova/internal/testkit/poll", false, true},

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"nova/core"
@@ -35,6 +36,16 @@ func NewTable(d *core.Dials, call Caller) *Table {
 	w.Meta.Grant(tableLease, math.MaxInt64)
 	t.current.Store(&connection{w, 1})
 	return t
+}
+
+// NewReliableTable returns an empty one that answers every request at once.
+func NewReliableTable() *Table {
+	var mu sync.Mutex
+	return NewTable(new(core.SpecDials()), func(_ context.Context, _ string, effect func() core.Reply) (core.Reply, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		return effect(), nil
+	})
 }
 
 // Apply performs an operation at once. Like Snapshot, it must not run beside an effect.
