@@ -45,7 +45,7 @@ func TestTheMessageOfAProcessIsFound(t *testing.T) {
 		"nova/prod/api.(*handler).read(0x1)\n\t/src/nova/prod/api/read.go:36 +0x2\n"
 	for output, want := range map[string]string{
 		"--- FAIL: TestX (1s)\n    host_test.go:12: a record is lost\n    host_test.go:19: its log is 7.log\n": "a record is lost",
-		"--- FAIL: TestX (1s)\npanic: send on closed channel" + stack:                                          "panic: send on closed channel at front/read.go:36",
+		"--- FAIL: TestX (1s)\npanic: send on closed channel" + stack:                                          "panic: send on closed channel at api/read.go:36",
 		"runtime: stack exceeds its limit\nfatal error: stack overflow" + stack:                                "fatal error: stack overflow",
 		"panic: test timed out after 10m0s" + stack:                                                            "panic: test timed out after 10m0s",
 		"Killed\n": "",

@@ -27,7 +27,7 @@ func TestAStalledBatchDelaysNoEarlierAcknowledgement(t *testing.T) {
 		}
 		time.AfterFunc(time.Hour, func() { onTheirWay <- &pending{err: io.ErrUnexpectedEOF} })
 		var writes []string
-		limited := newHandler(Config{}).sendAcks(t.Context(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil), onTheirWay, func(b []byte) error {
+		limited := newHandler(Config{Service: struct{ Service }{}}).sendAcks(t.Context(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil), onTheirWay, func(b []byte) error {
 			n := 0
 			for frames := bytes.NewReader(b); frames.Len() > 0; n++ {
 				if _, err := s2.ReadFrame(frames, nil); err != nil {

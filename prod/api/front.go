@@ -25,7 +25,7 @@ import (
 	"nova/prod/s2"
 )
 
-// Config is what a front is made of. Only Service must be there.
+// Config is what the API is made of. Only Service must be there.
 type Config struct {
 	Service Service
 	Memory  Memory

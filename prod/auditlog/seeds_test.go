@@ -35,7 +35,7 @@ func TestSeedsOfTheAuditLog(t *testing.T) {
 		foreign := keys.Diary(steptest.Pick(c, "of", "a", "b"), c.Below("page", 3)) + steptest.Pick(c, "suffix", "", "/x")
 		s.table.Apply(core.Txn(core.Put(foreign, "of another version")))
 		s.start()
-		watch := steptest.NewWatch(c, s.diary, "Diary.changed", "Diary.work", "Diary.failures", "Diary.names", "Diary.page", "Diary.entries", "Diary.inherited")
+		watch := steptest.NewWatch(c, s.diary, "Log.changed", "Log.work", "Log.failures", "Log.names", "Log.page", "Log.entries", "Log.inherited")
 		c.Step("delete", 8, s.delete)
 		c.Step("end a job", 5, s.endJob)
 		c.Step("tear down", 3, s.tearDown)

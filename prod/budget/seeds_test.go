@@ -52,7 +52,7 @@ type borrower struct {
 }
 
 func (s *seed) watchPool() *steptest.Watch[Pool] {
-	watch := steptest.NewWatch(s.Case, s.pool, "Loan", "request")
+	watch := steptest.NewWatch(s.Case, s.pool, "Reservation", "request")
 	watch.CheckWaiters(func() {
 		s.pool.mu.Lock()
 		defer s.pool.mu.Unlock()

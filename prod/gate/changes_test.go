@@ -23,11 +23,6 @@ type followed struct {
 	silent atomic.Bool
 }
 
-func (*followed) Space(context.Context) (uint64, core.Space, bool, error) {
-	panic("not for a gate")
-}
-func (*followed) History(context.Context, int64) (int64, int64, error) { panic("not for a gate") }
-
 func (f *followed) Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row)) {
 	for ; ctx.Err() == nil; _ = retry.Sleep(ctx, 7*time.Millisecond) {
 		if f.silent.Load() {

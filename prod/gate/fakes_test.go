@@ -20,7 +20,8 @@ import (
 
 var errUnavailable = errors.New("unavailable")
 
-// etcd is a database and each of its sessions, in memory.
+// etcd is a database and each of its sessions, in memory. Unlike a memstores.Table it keeps its transactions, and can
+// be copied, or get other rows under an open connection.
 type etcd struct {
 	meta.Database // The gate reads no pages of it.
 	connection    atomic.Uint64
@@ -34,6 +35,10 @@ type etcd struct {
 
 func (e *etcd) Session(core.Ms, *slog.Logger) (meta.Session, error) { return e, nil }
 func (e *etcd) Close(context.Context) error                         { return nil }
+
+// Follow cannot go on, so the gate scans.
+func (e *etcd) Follow(context.Context, int64, string, string, func([]core.Row)) {}
+
 func (e *etcd) Watch(ctx context.Context, _, _ string, wrote func(string)) {
 	wrote("")
 	<-ctx.Done()

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -84,12 +83,15 @@ func Serve(ctx context.Context, on *cluster.Cluster, r Roles) error {
 	} else {
 		stopped = p.Stop()
 	}
-	if r.Ended != nil {
-		r.Ended(stopped)
+	err := errors.Join(cause, stopped)
+	if errors.As(cause, new(Failure)) { // The stop has failed because of it.
+		err = cause
 	}
-	err := cmp.Or(cause, stopped)
 	if p.journal != nil {
 		err = errors.Join(err, AsFailure(p.journal.Close()))
+	}
+	if r.Ended != nil {
+		r.Ended(stopped)
 	}
 	return err
 }

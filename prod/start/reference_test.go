@@ -79,7 +79,7 @@ func TestReference(t *testing.T) {
 		}
 		page.WriteString("\n")
 	}
-	const file = "../../../docs/reference/starts.md"
+	const file = "../../docs/reference/starts.md"
 	want := strings.ReplaceAll(page.String()+aboutAsking, "~", "`")
 	if *rewrite {
 		if err := os.WriteFile(file, []byte(want), 0o600); err != nil {

@@ -19,7 +19,8 @@ func processMetrics(s scrape, c *cluster.Cluster) {
 	for _, name := range c.StoreNames() {
 		all = append(all, string(name), driver.WritesTo(string(name)))
 	}
-	for _, what := range all {
+	slices.Sort(all)
+	for _, what := range slices.Compact(all) { // A bucket may be called etcd.
 		var isAway float64
 		if slices.Contains(away, what) {
 			isAway = 1

@@ -111,9 +111,10 @@ type seed struct {
 	fault    atomic.Pointer[fault]
 	failed   time.Time // when a fault last hit
 
-	faulty, recovers  bool  // the case has faults; and recoveries
-	limited           bool  // a tenant may create one stream a minute
-	percent           int64 // of the metastore that is in use
+	faulty, recovers  bool         // the case has faults; and recoveries
+	limited           bool         // a tenant may create one stream a minute
+	percent           int64        // of the metastore that is in use
+	inUse             atomic.Int64 // the same in bytes
 	at                api.Address
 	basins            map[string]*modelBasin
 	tokens            map[string]*modelToken
@@ -138,7 +139,7 @@ func (s *seed) start() (stop func()) {
 	dials.Shards, dials.AbsorbEvery = 1, 500
 	s.meta = memstores.NewTable(&dials, s.call)
 	config := cluster.Config{
-		Meta: s.meta, Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true, Buckets: [core.Classes][]string{{"std"}, {"std"}},
+		Meta: filledTable{s.meta, &s.inUse}, Dials: dials, Log: slog.New(slog.DiscardHandler), Unprobed: true, Buckets: [core.Classes][]string{{"std"}, {"std"}},
 		S3: store.Config{Backend: &memstores.Directory{Name: "std", Call: s.call, Objects: map[string]string{}}},
 	}
 	_, err := cluster.Init(s.Context(), config, cluster.InitOptions{Name: "test"})
@@ -268,7 +269,18 @@ func (s *seed) checkRows() {
 func (s *seed) fill() {
 	s.percent = steptest.Pick[int64](s.Case, "percent", 0, core.RefuseCreates+1, core.RefuseAppends+1, core.RefuseTrims+1)
 	quota := s.session.Pressure().Space().Quota
-	s.session.Pressure().Record(core.Space{InUse: quota * s.percent / 100, Quota: quota}, false)
+	s.inUse.Store(quota * s.percent / 100)
+	s.session.Pressure().Record(core.Space{InUse: s.inUse.Load(), Quota: quota}, false) // The next sample is a second away.
+}
+
+// filledTable reports the size that a seed has drawn.
+type filledTable struct {
+	*memstores.Table
+	inUse *atomic.Int64
+}
+
+func (t filledTable) Space(context.Context) (member uint64, _ core.Space, alarm bool, _ error) {
+	return 0, core.Space{InUse: t.inUse.Load()}, false, nil
 }
 
 // damage requires that a damaged row is not taken for an absent or a deleted one, and hides no other.

@@ -16,18 +16,18 @@ import (
 func wholeAPI(t *testing.T) []string {
 	all := slices.DeleteFunc(api.Routes(), func(route string) bool { return strings.HasPrefix(route, "/") })
 	var route string
-	for _, text := range stringsOf(t, "front/route.go", `(?s)var honoured = .*?\n}`) {
+	for _, text := range stringsOf(t, "api/route.go", `(?s)var honoured = .*?\n}`) {
 		if strings.Contains(text, " /v1/") {
 			route = text
 		} else {
 			all = append(all, route+" "+text)
 		}
 	}
-	for _, name := range stringsOf(t, "front/route.go", `var listParameters = .*`) {
+	for _, name := range stringsOf(t, "api/route.go", `var listParameters = .*`) {
 		all = append(all, "GET /v1/basins "+name, "GET /v1/streams "+name, "GET /v1/access-tokens "+name)
 	}
 	return slices.Concat(all,
-		stringsOf(t, "front/headers.go", `var knownHeaders = .*`),
+		stringsOf(t, "api/headers.go", `var knownHeaders = .*`),
 		[]string{s2.EncryptionKeyHeader, "Last-Event-Id", "Content-Encoding", "Accept-Encoding", readRoute + " If-Match"},
 		fieldsOf("POST /v1/basins ", reflect.TypeFor[s2.CreateBasin]()),
 		fieldsOf("PUT /v1/basins/{basin} ", reflect.TypeFor[s2.EnsureBasin]()),

@@ -22,7 +22,7 @@ func goList(t *testing.T, args ...string) []string {
 // Linking and starting the servers costs more than these tests do on internal/testkit/memstores.
 func TestTestsAboveTheAdaptersLinkNoServer(t *testing.T) {
 	t.Chdir(root)
-	mayLink := []string{"prod/embedded", "internal/testkit/embeddedtest", "prod/meta/etcd", "prod/store"}
+	mayLink := []string{"prod/embedded", "prod/conformance", "prod/datadir", "prod/restore/upload", "prod/meta/etcd", "prod/store"}
 	args := []string{"-test", "-f", `{{.ImportPath}}{{range .Deps}},{{.}}{{end}}`}
 	for _, path := range goList(t, "-find", "./prod/...") {
 		if !slices.Contains(mayLink, strings.TrimPrefix(path, module+"/")) {

@@ -34,12 +34,6 @@ func (s *Server) Wait() error {
 	return s.err
 }
 
-// Stop ends the server in good order.
-func (s *Server) Stop() error {
-	s.end(nil)
-	return s.Wait()
-}
-
 // Kill ends the server as a crash would.
 func (s *Server) Kill() {
 	s.end(server.ErrKilled)

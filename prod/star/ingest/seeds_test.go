@@ -27,7 +27,7 @@ func TestSeedsOfIngest(t *testing.T) {
 	coverage := steptest.Cover(t, refusedRoom, gaveUp, overloaded)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c, coverage)
-		watch := steptest.NewWatch(c, s.batcher, "Batcher.sessions", "Batcher.last", "Blobs.next", "pace.wasTight", "Pending", "Loan", "Recent")
+		watch := steptest.NewWatch(c, s.batcher, "Batcher.sessions", "Batcher.last", "Blobs.next", "pace.wasTight", "Pending", "Reservation", "Recent")
 		watch.CheckWaiters(s.wakeWaiters)
 		c.Step("append", 16, s.append)
 		c.Pauses(6, time.Millisecond, 5*time.Millisecond, 30*time.Millisecond, 300*time.Millisecond)

@@ -54,7 +54,7 @@ func TestAnInterruptedShrinkKeepsItsSmallestFailure(t *testing.T) {
 
 func TestPanicsAtTwoLinesAreOfTwoKinds(t *testing.T) {
 	kind := func(index, line string) string {
-		return kindOfFailure("panic: index out of range [" + index + "]\n\ngoroutine 7 [running]:\nnova/prod/api.f()\n\t/src/prod/front/read.go:" + line + " +0x2\n")
+		return kindOfFailure("panic: index out of range [" + index + "]\n\ngoroutine 7 [running]:\nnova/prod/api.f()\n\t/src/prod/api/read.go:" + line + " +0x2\n")
 	}
 	if kind("1", "36") != kind("2", "36") || kind("1", "36") == kind("1", "37") {
 		t.Errorf("the kinds are %s, %s and %s", kind("1", "36"), kind("2", "36"), kind("1", "37"))
