@@ -244,7 +244,8 @@ func newReal(t *testing.T, client *clientv3.Client, endpoints []string, s3 store
 		}
 		o.Stores[b] = s
 	}
-	if r.driver, err = driver.New(o); err != nil {
+	r.driver, err = driver.New(o)
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.driver.Close)

@@ -138,7 +138,7 @@ func (m *expiry) advance(t core.Turn, e *core.Env, s *Star, id uint64) bool {
 // those absorbed. The next append must then claim the stream, which writes the writer record: of
 // that claim and the deletion only one succeeds, however late either lands.
 func (s *Star) release(id, absorbed uint64) bool {
-	if led := s.streams.led(id); s.claims.claiming(id) || led != nil && led.next != absorbed {
+	if led := s.streams.led(id); s.claims.claiming(id) || (led != nil && led.next != absorbed) {
 		return false
 	}
 	s.streams.drop(id)

@@ -115,7 +115,7 @@ func (b *openStreams) count() (n int) {
 // Writer records stay: a stream leaves a chain only after the chain's cut.
 func (s *Star) evictIdle(now core.Ms, e *core.Env) {
 	b, idle := &s.streams, e.Dials.StreamIdle
-	if now >= b.evicted && now-b.evicted < idle/2 || s.intake.claimed {
+	if (now >= b.evicted && now-b.evicted < idle/2) || s.intake.claimed {
 		return
 	}
 	checkpoint := s.pipeline.first

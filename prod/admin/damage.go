@@ -198,7 +198,8 @@ func acceptRanges(ctx context.Context, s *star.Session, ranges []AcceptedRange) 
 		backUpOrder(ctx, s.Cluster)
 	}
 	for i := range ranges {
-		if ranges[i].Lost, err = lostIn(ctx, s, &ranges[i].MissingRange); err != nil {
+		ranges[i].Lost, err = lostIn(ctx, s, &ranges[i].MissingRange)
+		if err != nil {
 			return err
 		}
 	}

@@ -144,7 +144,8 @@ func missingInSlots(ctx context.Context, c *cluster.Metadata, slots map[slotID]*
 	for _, id := range order {
 		s := slots[id]
 		m := MissingRange{Slots: coreadmin.Loss{Star: id.star, Epoch: id.epoch, From: id.slot, To: id.slot + 1}, Since: s.since, Accepted: s.accepted}
-		if m.Unabsorbed, err = isUnabsorbed(ctx, c, id); err == nil && (!s.named || m.Unabsorbed) {
+		m.Unabsorbed, err = isUnabsorbed(ctx, c, id)
+		if err == nil && (!s.named || m.Unabsorbed) {
 			err = f(m)
 		}
 		if err != nil {
@@ -311,7 +312,7 @@ func lostIn(ctx context.Context, s *star.Session, m *MissingRange) (n uint64, er
 		case errors.As(err, &trimmed):
 			next = trimmed.First
 			continue
-		case reason != serve.None && reason != serve.Undecided || err == nil && p.Next <= next: // Deleted, or not given up.
+		case (reason != serve.None && reason != serve.Undecided) || (err == nil && p.Next <= next): // Deleted, or not given up.
 			return n, nil
 		case err != nil:
 			return n, err

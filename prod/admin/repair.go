@@ -90,7 +90,7 @@ func without(stores []core.Store, s core.Store) []core.Store {
 
 func (b *allBuckets) moveHome(ctx context.Context, o coreadmin.RepairOrder) (coreadmin.RepairReport, error) {
 	var m coreadmin.Repair
-	err := b.Host.Run(ctx, func(t core.Turn) bool { return m.Step(t, &b.Env, &o) })
+	err := b.Run(ctx, func(t core.Turn) bool { return m.Step(t, &b.Env, &o) })
 	return m.Report, err
 }
 

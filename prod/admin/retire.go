@@ -229,7 +229,7 @@ func (b *allBuckets) markRetired(ctx context.Context, gone core.Store, r *Retire
 		if err != nil {
 			return err
 		}
-		if m.Home() != b.c.Identity().Home() && m.Home() != r.NewHome || m.IsRetired(r.NewHome) {
+		if (m.Home() != b.c.Identity().Home() && m.Home() != r.NewHome) || m.IsRetired(r.NewHome) {
 			return errors.New("another bucket has been retired meanwhile: run this command again")
 		}
 		if m = m.WithHome(r.NewHome); !m.IsRetired(gone) {

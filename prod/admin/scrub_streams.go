@@ -106,7 +106,7 @@ func (s *scrub) readStream(ctx context.Context, l *streamLookup) error {
 				return err
 			}
 		}
-		if l.err != nil || !l.more && len(l.Places) == 0 {
+		if l.err != nil || (!l.more && len(l.Places) == 0) {
 			return l.err
 		}
 		l.readFrom(ctx, s.c, s.Record)

@@ -44,7 +44,7 @@ type upgrade struct {
 // run again. Meanwhile Open returns ErrOldFormat.
 func Upgrade(ctx context.Context, c cluster.Config, o UpgradeOptions) (err error) {
 	m, err := cluster.StoredMembership(ctx, &c)
-	if err != nil || m.IsCurrent() && o.Migrate == nil {
+	if err != nil || (m.IsCurrent() && o.Migrate == nil) {
 		return err
 	}
 	m.Adopt(&c.Dials) // Init applies other settings and buckets afterwards.
@@ -57,11 +57,13 @@ func Upgrade(ctx context.Context, c cluster.Config, o UpgradeOptions) (err error
 	}
 	c.Upgrading = true
 	u := &upgrade{UpgradeOptions: o}
-	if u.Cluster, err = cluster.Open(ctx, c); err != nil {
+	u.Cluster, err = cluster.Open(ctx, c)
+	if err != nil {
 		return err
 	}
 	defer u.Close()
-	if u.session, err = star.NewSession(u.Cluster, nil); err != nil {
+	u.session, err = star.NewSession(u.Cluster, nil)
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, u.session.Close(ctx)) }()

@@ -26,6 +26,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 			return s2.Errorf(s2.CodeBadHeader, `S2-Format does not apply to text: send lines like {"body": "…"} as application/x-ndjson`)
 		}
 		return h.appendAcrossLeaders(w, r, q, h.appendLines)
+	default:
 	}
 	answer, err := s2.AckEncoding(r.Header)
 	if err != nil {
@@ -35,7 +36,7 @@ func (h *handler) append(w http.ResponseWriter, r *http.Request) error {
 		return h.refuseUnread(w, r, err)
 	}
 	from := h.receiveBatch(w, r)
-	defer from.Close()
+	defer func() { _ = from.Close() }()
 	if forward.IsForwarded(r) { // A single batch is the only request that holds memory while it is forwarded.
 		from.requests, from.bodies = h.Memory.ForwardedRequests, h.Memory.ForwardedBodies
 	}

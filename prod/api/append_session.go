@@ -47,7 +47,7 @@ func (h *handler) appendSession(w http.ResponseWriter, r *http.Request, q reques
 	if err != nil {
 		return err
 	}
-	defer from.Close()
+	defer func() { _ = from.Close() }()
 	out := newFlow(from.ctx, w, s2.Session)
 	if err := out.send(nil); err != nil {
 		return nil // The client has gone.

@@ -53,6 +53,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 		}
 	case s2.Text, s2.Lines:
 		ask.Wait = cmp.Or(ask.Wait, new(time.Duration(0))) // Lines end at the tail, unless the client wants to wait.
+	default:
 	}
 	q.Try, q.Read = try, &ask
 	allowed, stop := h.whileAllowed(r, s2.OpRead) // This ends only a read that is served here: another star says why it ends one.

@@ -23,7 +23,7 @@ const lastEventParameter, streamParameter = "_last_event", "_stream"
 func (d *reading) handOn(r *http.Request, m s2.Media, began time.Time, err error) forward.Rest {
 	moved := forward.DidNothing(err) || errors.Is(err, errLeaderClosing)
 	delivered := d.positioned && d.gathered == 0 // The client has every record below d.next.
-	if !moved || !delivered || d.complete() || !d.out.started() && !d.ask.Follows() {
+	if !moved || !delivered || d.complete() || (!d.out.started() && !d.ask.Follows()) {
 		return ""
 	}
 	rest := d.ask

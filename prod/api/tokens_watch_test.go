@@ -27,7 +27,7 @@ func TestARevocationCountsWithoutRequests(t *testing.T) {
 		defer stop()
 		reports := make(chan error, 10)
 		go tokens.Watch(ctx, func(err error) { reports <- err })
-		<-reports
+		_ = <-reports
 		change := func(lines ...string) error {
 			f.write(lines...)
 			time.Sleep(time.Second)

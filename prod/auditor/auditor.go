@@ -67,7 +67,8 @@ func Start(c *cluster.Cluster, cfg Config) (*Auditor, error) {
 	a := &Auditor{id: cfg.ID, done: make(chan struct{})}
 	log := c.Log.With("auditor", cfg.ID)
 	var err error
-	if a.diary, err = auditlog.New(c.Checked, &c.Dials, c.Now, cfg.ID, log); err != nil {
+	a.diary, err = auditlog.New(c.Checked, &c.Dials, c.Now, cfg.ID, log)
+	if err != nil {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
 	staging, pauses, cache := newStaging(&cfg, log), newPauseCopies(), driver.NewCache(cfg.Cache)

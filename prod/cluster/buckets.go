@@ -119,7 +119,8 @@ func FindCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 // OpenBuckets opens the stores of a cluster without asking etcd. A class without buckets gets the
 // standard ones.
 func OpenBuckets(ctx context.Context, c Config, cluster format.Cluster) (*Buckets, error) {
-	if c.Caches = nil; len(c.Buckets[core.Express]) == 0 {
+	c.Caches = nil
+	if len(c.Buckets[core.Express]) == 0 {
 		c.Buckets[core.Express] = c.Buckets[core.Standard]
 	}
 	cl, err := newBuckets(&c)

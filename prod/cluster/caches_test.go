@@ -69,7 +69,7 @@ func testDeletesGoThroughTheCaches(t *testing.T) {
 	for i := range 3 {
 		keys = append(keys, fmt.Sprintf("data/b c/%d@1~%d", i, i))
 		body := &driver.Body{N: 3, Open: func() io.ReadCloser { return io.NopCloser(strings.NewReader("val")) }}
-		if r, err := c.Bucket("nova-standard").Store.Do(t.Context(), core.Create(core.Obj{Store: "nova-standard", Key: keys[i]}, nil, c.Dials.NotAfter(cluster.WallClock())), body); r.Outcome != core.OK {
+		if r, err := c.Bucket("nova-standard").Do(t.Context(), core.Create(core.Obj{Store: "nova-standard", Key: keys[i]}, nil, c.Dials.NotAfter(cluster.WallClock())), body); r.Outcome != core.OK {
 			t.Fatal(r, err)
 		}
 		for range 2 {
@@ -102,7 +102,7 @@ func testDeletesGoThroughTheCaches(t *testing.T) {
 			if r[i].Outcome != core.OK || err != nil {
 				t.Error(keys[i], r[i], err)
 			}
-			if r, _ := c.Bucket("nova-standard").Store.Do(t.Context(), core.Stat(core.Obj{Store: "nova-standard", Key: keys[i]}), nil); r.Outcome != core.Absent {
+			if r, _ := c.Bucket("nova-standard").Do(t.Context(), core.Stat(core.Obj{Store: "nova-standard", Key: keys[i]}), nil); r.Outcome != core.Absent {
 				t.Errorf("%s stands: %v", keys[i], r.Outcome)
 			}
 		}

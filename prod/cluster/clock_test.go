@@ -41,7 +41,7 @@ func TestNothingIsDeletedByAClockThatIsOff(t *testing.T) {
 		}
 		meta := &countedMeta{}
 		reply, err := (&clockedMetastore{Metastore: meta, ClockCheck: clock}).Txn(t.Context(), nil)
-		if sent := meta.txns == 1; sent != c.sent || sent == (err != nil) || !sent && reply.Outcome != core.Refused {
+		if sent := meta.txns == 1; sent != c.sent || sent == (err != nil) || (!sent && reply.Outcome != core.Refused) {
 			t.Errorf("a clock %d ms off: %d transactions were sent, %v, %v", c.ahead, meta.txns, reply.Outcome, err)
 		}
 	}

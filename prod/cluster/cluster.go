@@ -113,7 +113,8 @@ func (c *Cluster) open(ctx context.Context, from *Config) error {
 			return err
 		}
 	}
-	if c.identity, _, err = readMembership(ctx, meta); err != nil {
+	c.identity, _, err = readMembership(ctx, meta)
+	if err != nil {
 		return err
 	}
 	if !from.Upgrading && !from.ReadOnly {
@@ -139,7 +140,8 @@ func (c *Cluster) connect(ctx context.Context, from *Config) error {
 	if err := c.openStores(ctx, from); err != nil {
 		return err
 	}
-	if c.Generation, err = c.readGeneration(ctx, meta); err != nil {
+	c.Generation, err = c.readGeneration(ctx, meta)
+	if err != nil {
 		return err
 	}
 	if err := c.openGate(ctx); err != nil {

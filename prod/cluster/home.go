@@ -43,7 +43,8 @@ func WithoutRetired(m format.Membership, buckets []string) []string {
 // DropRetired takes the retired buckets out of a configuration, which may go on naming them.
 func DropRetired(m format.Membership, from *Config) error {
 	for class, given := range from.Buckets {
-		if from.Buckets[class] = WithoutRetired(m, given); len(given) > 0 && len(from.Buckets[class]) == 0 {
+		from.Buckets[class] = WithoutRetired(m, given)
+		if len(given) > 0 && len(from.Buckets[class]) == 0 {
 			return fmt.Errorf("every bucket of class %s is retired (%s): give --%[1]s-bucket one that is in use; %s lists them",
 				core.Class(class), strings.Join(given, ", "), from.Spell.Command("nova bucket ls"))
 		}

@@ -96,7 +96,8 @@ func (i *initialization) run(ctx context.Context) (m format.Membership, err erro
 	if err := i.checkClasses(); err != nil {
 		return m, err
 	}
-	if i.endpoint, err = i.ConnectPlainly(); err != nil {
+	i.endpoint, err = i.ConnectPlainly()
+	if err != nil {
 		return m, err
 	}
 	defer i.endpoint.Close()

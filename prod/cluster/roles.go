@@ -71,7 +71,8 @@ func (c *Buckets) draftOn(rows meta.Metastore, id string, tally *Counters, log *
 // draft begins a host with a session of its own.
 func (c *Cluster) draft(ttl core.Ms, id string, tally *Counters, log *slog.Logger) (d *draft, err error) {
 	d = c.draftOn(nil, id, tally, log)
-	if d.gate = c.Gate; d.gate == nil {
+	d.gate = c.Gate
+	if d.gate == nil {
 		d.Session, err = c.Meta.Session(ttl, c.Log)
 	} else {
 		d.gated, err = d.gate.NewSession(ttl, c.Log)

@@ -31,7 +31,8 @@ func (c *Buckets) openStores(ctx context.Context, from *Config) (err error) {
 	}
 	from.S3.SinglePut = c.Dials.PartCount == 1
 	from.S3.Cluster, from.S3.Log = c.identity.Cluster, c.Log
-	if c.Endpoint, err = store.Connect(from.S3); err != nil {
+	c.Endpoint, err = store.Connect(from.S3)
+	if err != nil {
 		return err
 	}
 	if err := c.connectCaches(from); err != nil {

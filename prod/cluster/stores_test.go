@@ -37,7 +37,7 @@ func testAStoreThatIsAwayAtTheStart(t *testing.T) {
 	empty := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/xml")
 		w.WriteHeader(http.StatusNotFound)
-		fmt.Fprint(w, "<Error><Code>NoSuchKey</Code></Error>")
+		_, _ = fmt.Fprint(w, "<Error><Code>NoSuchKey</Code></Error>")
 	})
 	var at atomic.Pointer[http.HandlerFunc]
 	at.Store(&away)

@@ -65,7 +65,8 @@ func Take(c ServedConfig) (*Served, error) {
 	}
 	held.OnLoss(c.Exit)
 	s := &Served{config: c, held: held}
-	if s.engine, err = EngineOf(vfs.Default, c.Dir); err == nil {
+	s.engine, err = EngineOf(vfs.Default, c.Dir)
+	if err == nil {
 		err = s.checkDisks()
 	}
 	if err != nil {

@@ -28,7 +28,8 @@ func (s *Served) OpenObjects(ctx context.Context, c ObjectsConfig) (err error) {
 	if err := s.placeObjects(ctx, c); err != nil {
 		return err
 	}
-	if s.IsCopy, err = IsCopy(s.config.Dir); err != nil {
+	s.IsCopy, err = IsCopy(s.config.Dir)
+	if err != nil {
 		return err
 	}
 	s.Receipt, err = Move(s.config.Dir)

@@ -106,7 +106,8 @@ func Open(ctx context.Context, c Config) (*Gate, error) {
 		asks: map[core.Store]chan struct{}{}, answered: map[core.Store]given{}, machines: map[*context.CancelCauseFunc]struct{}{}}
 	g.lease.Span, g.chains = backup.UsualLease(&c.Env.Dials), map[string][2]uint64{}
 	var err error
-	if g.driver, err = g.newDriver(false, g.cacheChanges); err != nil {
+	g.driver, err = g.newDriver(false, g.cacheChanges)
+	if err != nil {
 		return nil, err
 	}
 	if g.checker, err = g.newDriver(true, nil); err != nil {

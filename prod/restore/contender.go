@@ -151,7 +151,8 @@ func (n *Contender) Ask(ctx context.Context, current format.Membership, enough s
 	}
 	defer cl.Close()
 	var heard []answer
-	if heard, n.before, err = ask(ctx, cl, func(a answer) bool { return n.weigh(a) >= enough }); err != nil {
+	heard, n.before, err = ask(ctx, cl, func(a answer) bool { return n.weigh(a) >= enough })
+	if err != nil {
 		return start.NotAsked, "", fmt.Errorf("ask whether stars or auditors still run: %w", err)
 	}
 	strongest = start.Nobody

@@ -77,7 +77,8 @@ func (p *Past) copiedUntil(ctx context.Context) (until core.Ms, _ error) {
 		return 0, err
 	}
 	store, facts, err := mirror.Trace(ctx, standard)
-	if facts.Unused = p.isUnusedCopy; err != nil || facts.Decide("").IsCopy {
+	facts.Unused = p.isUnusedCopy
+	if err != nil || facts.Decide("").IsCopy {
 		return math.MaxInt64, err
 	}
 	for _, mark := range facts.Listed {

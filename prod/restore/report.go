@@ -228,7 +228,7 @@ func (r *restoreReport) print(out io.Writer, next string) error {
 	if r.Restored {
 		lines("restored", fmt.Sprintf("%s, as generation %d", r.Cluster, r.Generation))
 	}
-	if r.Restored || wouldRestore && len(r.Alive) == 0 {
+	if r.Restored || (wouldRestore && len(r.Alive) == 0) {
 		lines("from", fmt.Sprintf("%s of the backup of %s, %s, and %s in %s",
 			human.Count(r.Rows, "row"), human.Moment(r.BackupAt), human.Count(r.Changes, "later change"),
 			human.Count(r.Records, "record"), human.Count(r.Slots, "slot")))

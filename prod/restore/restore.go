@@ -176,7 +176,8 @@ func (r *Restored) askWhoRuns(ctx context.Context, cl *cluster.Buckets, o *Optio
 	if o.Progress != nil {
 		o.Progress(corerestore.Report{Phase: corerestore.Asking})
 	}
-	if r.Alive, err = findAlive(ctx, cl, !o.RefuseAlive); err != nil {
+	r.Alive, err = findAlive(ctx, cl, !o.RefuseAlive)
+	if err != nil {
 		return fmt.Errorf("ask whether stars or auditors still run: %w", err)
 	}
 	if len(r.Alive) > 0 && o.RefuseAlive {
@@ -262,7 +263,8 @@ func (r *Restored) openNewest(ctx context.Context, c cluster.Config, o *Options)
 	cl, err := cluster.OpenBackups(ctx, c, o.Cluster)
 	if err == nil {
 		r.Cluster = cl.Identity().Cluster
-		if r.manifest, err = cl.NewestManifest(ctx); err == nil {
+		r.manifest, err = cl.NewestManifest(ctx)
+		if err == nil {
 			r.membership, err = format.DecodeMembership(r.manifest.Cluster)
 		}
 		if err == nil {

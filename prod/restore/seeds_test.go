@@ -148,7 +148,8 @@ func (s *restoreSeed) copyPause(ctx context.Context, c *cluster.Cluster) {
 	until := cluster.WallClock() + core.Ms(auditor.MostPause.Milliseconds())
 	key := keys.PauseObject(keys.GC, until)
 	create := core.Create(core.Obj{Store: "std", Key: key}, core.LiteralBody(format.Seal(key, "")), c.Dials.NotAfter(c.Now()))
-	if s.paused = h.Driver.Do(ctx, create).Outcome == core.OK; !s.paused {
+	s.paused = h.Driver.Do(ctx, create).Outcome == core.OK
+	if !s.paused {
 		s.Fatal("the pause is not copied")
 	}
 }

@@ -61,7 +61,7 @@ func (r *Restored) giveUpSetBack(ctx context.Context, c cluster.Config, cl *clus
 	}
 	err = cluster.CheckMetastore(ctx, c)
 	takenOver := errors.Is(err, gate.ErrForked) || errors.Is(err, gate.ErrSuperseded)
-	if takenOver && o.Asked == nil || !takenOver && !errors.Is(err, gate.ErrSetBack) {
+	if (takenOver && o.Asked == nil) || (!takenOver && !errors.Is(err, gate.ErrSetBack)) {
 		return cmp.Or(err, errInUse)
 	}
 	reply, err := meta.Txn(ctx, []core.Write{

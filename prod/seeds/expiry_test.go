@@ -47,7 +47,7 @@ func TestSeedsOfExpiringReads(t *testing.T) {
 			from, pause := uint64(s.below("from", len(written))), oneOf(s, "pause", 0, 2*time.Second, 8*time.Second)
 			lifts := ahead == 0 && s.oneIn(3, "lifts the policy")
 			next, err := session.Read(ctx, id, from, 0, func(r *records.Record) error {
-				if r.SeqNum != from || !lifted && cluster.WallClock() > written[from]+maxAge+margin {
+				if r.SeqNum != from || (!lifted && cluster.WallClock() > written[from]+maxAge+margin) {
 					s.Errorf("record %d is read in place of %d, at an age of %d", r.SeqNum, from, cluster.WallClock()-written[from])
 				}
 				if lifts && !lifted {

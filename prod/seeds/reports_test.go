@@ -57,7 +57,7 @@ func (s *clusterSeed) describeStreams(ctx context.Context, session *star.Session
 			continue
 		}
 		id, lookupErr := session.Lookup(ctx, want.Bucket, want.Name)
-		s.expect(lookupErr != nil && records.Reason(lookupErr) != serve.NoStream || id == want.id, "%+v is looked up as %d, %v", want, id, lookupErr)
+		s.expect((lookupErr != nil && records.Reason(lookupErr) != serve.NoStream) || id == want.id, "%+v is looked up as %d, %v", want, id, lookupErr)
 		tail, _, tailErr := session.TailWithoutLeader(ctx, want.id)
 		s.expect(tailErr != nil || tail.Next == want.end, "%+v ends at %+v", want, tail)
 		refs, err := session.Unsettled(ctx, want.id)
@@ -91,7 +91,7 @@ func (s *clusterSeed) countSlots(ctx context.Context, session *star.Session) err
 		}
 	}
 	left, err := admin.LeftOfStar(ctx, session.Cluster.Metadata, "s0")
-	s.expect(err != nil || int(left.Slots) >= len(slots) && (left.Hindrance(nil) == "" || len(s.originals) > 0), "%v count as %+v", slots, left)
+	s.expect(err != nil || (int(left.Slots) >= len(slots) && (left.Hindrance(nil) == "" || len(s.originals) > 0)), "%v count as %+v", slots, left)
 	return err
 }
 

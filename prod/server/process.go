@@ -108,7 +108,8 @@ func (p *Process) start(ctx context.Context, on *cluster.Cluster, r Roles) (url 
 		r.API.Stars = api.StarTransport(nil)
 	}
 	p.cluster, p.roles = on, r
-	if p.roster, err = NewRoster(on, p.Counters, r.name(), r.API.Stars); err != nil {
+	p.roster, err = NewRoster(on, p.Counters, r.name(), r.API.Stars)
+	if err != nil {
 		return "", err
 	}
 	if len(r.Stars) == 0 {

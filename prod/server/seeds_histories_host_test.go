@@ -282,7 +282,7 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Config) error 
 		}
 		p.dead.Store(killed)
 		cancel()
-		<-ended
+		_ = <-ended
 		time.Sleep(time.Second) // Its last requests land.
 	}
 	return nil

@@ -98,8 +98,10 @@ func Serve(ctx context.Context, on *cluster.Cluster, r Roles) error {
 
 // work starts the roles, and returns when the process is to end.
 func (p *Process) work(ctx context.Context, on *cluster.Cluster, r Roles) (err error) {
-	if r.Journal.Log = p.Log; r.Journal.Dir != "" {
-		if p.journal, err = journal.Open(r.Journal); err != nil {
+	r.Journal.Log = p.Log
+	if r.Journal.Dir != "" {
+		p.journal, err = journal.Open(r.Journal)
+		if err != nil {
 			return err
 		}
 		on.Journal = p.journal

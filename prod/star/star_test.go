@@ -120,7 +120,7 @@ func testRecordsComeBackInOrder(t *testing.T) {
 	for k := range streams {
 		want := uint64(100)
 		next, err := s.Read(ctx, ids[k], want, 0, func(r *records.Record) error {
-			if text := fmt.Sprintf("%d of %d", want, k); r.SeqNum != want || r.Timestamp < uint64(cluster.WallClock()-60_000) || want < theRecords && string(r.Body) != text {
+			if text := fmt.Sprintf("%d of %d", want, k); r.SeqNum != want || r.Timestamp < uint64(cluster.WallClock()-60_000) || (want < theRecords && string(r.Body) != text) {
 				return fmt.Errorf("record %d at %d: %.40q, want %d: %q", r.SeqNum, r.Timestamp, r.Body, want, text)
 			}
 			want++

@@ -142,7 +142,7 @@ func TestOnlyAServerThatWouldServeUpgrades(t *testing.T) {
 	for f, d := range everyCase {
 		for format, want := range map[Format]Action{OldOwn: Upgrade, OldShared: Wait} {
 			f.Format = format
-			if got := Decide(f); d.Action == Serve && got.Action != want || d.Action != Serve && got != d {
+			if got := Decide(f); (d.Action == Serve && got.Action != want) || (d.Action != Serve && got != d) {
 				t.Fatalf("%+v: %+v, and %+v in the newest format", f, got, d)
 			}
 		}

@@ -47,7 +47,8 @@ func (o *Overview) backups(ctx context.Context) (b Backups, all outlook, err err
 		return b, all, err
 	}
 	options := driver.Options{Dials: shipped.Dials(), Stores: map[core.Store]driver.ObjectStore{}, Log: slog.New(slog.DiscardHandler), Tries: 1}
-	if options.Meta, err = o.Meta.Session(options.Dials.SessionTTL, options.Log); err != nil {
+	options.Meta, err = o.Meta.Session(options.Dials.SessionTTL, options.Log)
+	if err != nil {
 		return b, all, err
 	}
 	m, _, err := o.ReadMembership(ctx) // A console outlives a retirement.

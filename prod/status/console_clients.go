@@ -95,7 +95,8 @@ func (p *Console) serveBasins(w http.ResponseWriter, r *http.Request) {
 		t.Largest, err = stored.Largest.Named(ctx, o)
 		return err
 	})
-	if t.Now = human.Moment(nowMs()); err != nil {
+	t.Now = human.Moment(nowMs())
+	if err != nil {
 		t.Problem = p.config.problem(err)
 	}
 	render(w, "basins", t)

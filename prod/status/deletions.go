@@ -34,10 +34,10 @@ func (d *Deletions) Print(to io.Writer, all bool) error {
 		streams[false] += len(e.Streams) - len(e.ByClient)
 	}
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "DUTY\tOBJECTS\tLAST\tWHY")
+	_, _ = fmt.Fprintln(w, "DUTY\tOBJECTS\tLAST\tWHY")
 	for q := range keys.Queue(keys.Queues) {
 		if objects[q] > 0 {
-			fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", q, objects[q], human.Moment(last[q]), reasonOf(q.String()))
+			_, _ = fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", q, objects[q], human.Moment(last[q]), reasonOf(q.String()))
 		}
 	}
 	for _, client := range []bool{true, false} {
@@ -75,7 +75,7 @@ func (d *Deletions) printNames(to io.Writer) {
 			if k.Last != "" {
 				until = " to " + k.Last
 			}
-			fmt.Fprintf(to, "%s  %s  %s%s\n", human.Moment(e.At), e.Duty, k.First, until)
+			_, _ = fmt.Fprintf(to, "%s  %s  %s%s\n", human.Moment(e.At), e.Duty, k.First, until)
 		}
 	}
 }

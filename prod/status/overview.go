@@ -76,15 +76,17 @@ func Open(ctx context.Context, c Config) (*Overview, error) {
 		return o, nil
 	}
 	c.S3.Cluster, c.S3.Log = cl.Identity().Cluster, quiet
-	if o.endpoint, o.noStores = store.Connect(c.S3); o.noStores != nil {
+	o.endpoint, o.noStores = store.Connect(c.S3)
+	if o.noStores != nil {
 		return o, nil
 	}
 	for _, name := range cl.Identity().Stores {
 		if cl.Identity().IsRetired(name) {
 			continue
 		}
-		express := store.NamesDirectory(string(name)) || c.Directory && slices.Contains(c.Buckets[core.Express], string(name))
-		if o.stores[name], err = o.endpoint.Store(name, store.Bucket{Name: string(name), Express: express}); err != nil {
+		express := store.NamesDirectory(string(name)) || (c.Directory && slices.Contains(c.Buckets[core.Express], string(name)))
+		o.stores[name], err = o.endpoint.Store(name, store.Bucket{Name: string(name), Express: express})
+		if err != nil {
 			o.Close()
 			return nil, err
 		}

@@ -186,7 +186,8 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	}
 	s.Reasons = append(append(s.Reasons, ofServers...), ofCopies...)
 	s.UnservedClasses = unservedClasses(s.Stars)
-	if s.Format = membership.Format(); !membership.IsCurrent() {
+	s.Format = membership.Format()
+	if !membership.IsCurrent() {
 		s.Reasons = append(s.Reasons, "the cluster has "+membership.Upgrade.String()+", which this release does not serve: stop every process, and run "+
 			s.spell.Command("nova upgrade")+", unless it is running")
 	}

@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -221,7 +222,7 @@ func TestThrottled(t *testing.T) {
 	}{{503, "SlowDown"}, {503, ""}, {429, ""}, {500, "InternalError"}} {
 		s := fakeStore(t, func(w http.ResponseWriter, r *http.Request) { problem(w, r, c.status, c.code) })
 		_, err := s.Do(retry.Once(t.Context()), core.Stat(obj), nil)
-		f, ok := err.(*store.Fault)
+		f, ok := errors.AsType[*store.Fault](err)
 		if !ok || f.Throttled() != (c.status != 500) {
 			t.Errorf("%d %s: %v", c.status, c.code, err)
 		}

@@ -129,7 +129,7 @@ func (s *Service) edit(ctx context.Context, name string, change func(*basin) (bo
 			return b, err
 		}
 		written, err := s.put(ctx, b)
-		if err != nil && !errors.Is(err, records.ErrUndecided) || written {
+		if (err != nil && !errors.Is(err, records.ErrUndecided)) || written {
 			return b, err
 		}
 		if err != nil {

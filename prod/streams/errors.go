@@ -82,7 +82,7 @@ func (s *Service) orRetry(ctx context.Context, at api.Address, k *known, err err
 		return err
 	}
 	id, missing := s.Session.Lookup(ctx, at.Basin, at.Stream)
-	if records.Reason(missing) == serve.NoStream || missing == nil && id == k.id {
+	if records.Reason(missing) == serve.NoStream || (missing == nil && id == k.id) {
 		if b, unread := s.look(ctx, at.Basin); unread == nil && (b.stands() != nil || !b.config.CreateStreamOnAppend) {
 			return err
 		}

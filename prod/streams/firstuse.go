@@ -92,7 +92,7 @@ func (b *basin) checkFirstUse(q *resolve.Request) error {
 	if err := b.admit(""); err != nil { // The stream may be yet to come back.
 		return err
 	}
-	if q.Purpose == api.ToAppend && b.config.CreateStreamOnAppend || q.Purpose == api.ToRead && b.config.CreateStreamOnRead {
+	if (q.Purpose == api.ToAppend && b.config.CreateStreamOnAppend) || (q.Purpose == api.ToRead && b.config.CreateStreamOnRead) {
 		return q.CheckNew(b.config)
 	}
 	return records.ReasonError(serve.NoStream)

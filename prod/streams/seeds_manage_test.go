@@ -148,8 +148,6 @@ func (s *seed) createBasin() {
 	}
 	q.needs(s.at.Basin, "", s2.OpCreateBasin)
 	q.refuse(b.deleting, s2.CodeBasinDeletionPending)
-	if ensures || !b.exists {
-	}
 	if !q.send() {
 		return
 	}

@@ -32,7 +32,7 @@ func (q *question) opens(op s2.Op) *modelStream {
 		next := b.newStream(config)
 		q.needsBasin(b)
 		q.creates(b, m, next)
-		creates := reads && b.config.CreateStreamOnRead || !reads && b.config.CreateStreamOnAppend
+		creates := (reads && b.config.CreateStreamOnRead) || (!reads && b.config.CreateStreamOnAppend)
 		q.refuse(q.recovery != "" || !creates, s2.CodeStreamNotFound)
 		q.mayRefuse(b.deleting, s2.CodeStreamNotFound) // Such a basin creates none.
 		m = next

@@ -104,7 +104,7 @@ const (
 // out again, and the stream's own row says whether it stands.
 func (s *Service) find(ctx context.Context, at api.Address) (*known, error) {
 	if old := s.cached(at); old != nil {
-		if k, err := s.read(ctx, at, old.id); err == nil || records.Reason(err) != serve.Deleted && records.Reason(err) != serve.NoStream {
+		if k, err := s.read(ctx, at, old.id); err == nil || (records.Reason(err) != serve.Deleted && records.Reason(err) != serve.NoStream) {
 			return k, err
 		}
 		s.forget(at) // Another stream may have the name by now.

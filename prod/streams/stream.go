@@ -80,6 +80,7 @@ func (s *stream) tell(err error, purpose api.Purpose, doing string) error {
 		s.star.Forget(s.known.id)
 	case serve.NotOpen:
 		s.star.Leave(s.known.id)
+	default:
 	}
 	return tell(err, purpose, "%s stream %s/%s", doing, s.at.Basin, s.at.Stream)
 }

@@ -178,7 +178,8 @@ func (s *Service) ListTokens(ctx context.Context, l s2.List) (out s2.TokenList, 
 		}
 		for _, row := range rows {
 			stored, info, _ := decodeToken(row) // A damaged row is listed with an empty scope.
-			if l.StartAfter = info.ID; stored.Expired(cluster.WallClock()) {
+			l.StartAfter = info.ID
+			if stored.Expired(cluster.WallClock()) {
 				continue
 			}
 			if out.HasMore = len(out.AccessTokens) == limit; out.HasMore {

@@ -310,7 +310,7 @@ func testARevocationEndsIdleRequestsOnAnotherStar(t *testing.T) {
 	}
 	t.Logf("all ended after %v", time.Since(revoked))
 	idle, input := io.Pipe()
-	defer input.Close()
+	defer func() { _ = input.Close() }()
 	giveUp := time.AfterFunc(30*time.Second, func() { _ = input.Close() })
 	answer := s.send(0, token, "POST /streams/x/records", idle, s2.Text)
 	if body := s.body(answer); !giveUp.Stop() || answer.StatusCode != 401 {

@@ -52,7 +52,8 @@ func (c *Copier) isUnused(ctx context.Context, basin string, config s2.BasinConf
 	if err != nil || len(differences(s2.BasinConfig{}, config)) > 0 {
 		return false
 	}
-	for range target.Streams(ctx, basin, "") { // or an error
+	for _, err := range target.Streams(ctx, basin, "") {
+		_ = err // The basin then counts as used.
 		return false
 	}
 	return true

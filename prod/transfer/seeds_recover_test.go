@@ -315,7 +315,7 @@ func (s *recoverySeed) judgeRun(r *recoveryRun, err error) {
 		opened -= p.Streams
 	}
 	held := s.holds()
-	hasHold := slices.ContainsFunc(held, func(h restore.Recovery) bool { return h == o || h.Provisional && h.At == o.At })
+	hasHold := slices.ContainsFunc(held, func(h restore.Recovery) bool { return h == o || (h.Provisional && h.At == o.At) })
 	if err == nil && !r.mayFail && (slices.Contains(held, o) || opened != 0) || errors.As(err, new(*Unfinished)) && !hasHold {
 		s.Fatalf("the holds are %+v, and the dropped policies %+v", held, r.Policies)
 	}

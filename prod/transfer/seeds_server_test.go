@@ -155,7 +155,7 @@ func (p *peer) state(c *steptest.Case, name Name) streamState {
 	if isAbsent(err) {
 		return streamState{}
 	}
-	stream, err := p.Service.Open(ctx, at, api.ToRead)
+	stream, err := p.Open(ctx, at, api.ToRead)
 	must(c, err)
 	s := streamState{exists: true, settings: settingsOf(config), records: map[uint64]recordState{}}
 	s.encrypted = stream.Cipher() != ""

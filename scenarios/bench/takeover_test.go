@@ -67,7 +67,7 @@ func measureTakeovers(b *testing.B, f *fleet.Fleet, server *fleet.Process, progr
 		case <-time.After(*takeoverLoad):
 		}
 		end()
-		<-failed
+		_ = <-failed
 		check(b, os.RemoveAll(dir))
 		began := time.Now()
 		check(b, server.Start(program))

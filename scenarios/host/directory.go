@@ -171,7 +171,7 @@ func (d *directory) failSync(held heldSync) {
 		return
 	}
 	select {
-	case <-d.failed:
+	case _ = <-d.failed:
 	case <-time.After(time.Second):
 		d.s.blame("the sync of a folder has failed, and the server goes on")
 	}

@@ -32,7 +32,8 @@ func (e engine) describe(c *cluster.Config, takesOver bool) {
 	if !e.embedded {
 		return
 	}
-	if c.EmbedsMetastore = true; takesOver {
+	c.EmbedsMetastore = true
+	if takesOver {
 		c.MostWaitingRows = shipped.TakeOverWaitingRows(memoryMiB)
 	}
 }

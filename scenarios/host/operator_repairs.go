@@ -212,7 +212,7 @@ func (o *repairer) park() command {
 			return fmt.Errorf("the marker stays: %v", got.Stuck)
 		}
 		o.require(o.rowsUnder(parked) == nil, "%s is still parked after %+v, which gives %+v", parked, order, got)
-		o.require(damaged == "" || o.rowsUnder(damaged) != nil && (order != coreadmin.Unparking{} || got.Stays == 1), "%s does not decode, and %+v gives %+v", damaged, order, got)
+		o.require(damaged == "" || (o.rowsUnder(damaged) != nil && (order != coreadmin.Unparking{} || got.Stays == 1)), "%s does not decode, and %+v gives %+v", damaged, order, got)
 		removeDamaged()
 		return nil
 	})

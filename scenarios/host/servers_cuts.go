@@ -147,7 +147,7 @@ func (l Life) runWithAGeneralOutage() Report {
 	}
 	report := r.status()
 	named := slices.ContainsFunc(report.Reasons, func(reason string) bool { return strings.Contains(reason, "fails requests of clients") })
-	if report.Verdict == status.Healthy || !named && lost[0] != toMetastore {
+	if report.Verdict == status.Healthy || (!named && lost[0] != toMetastore) {
 		r.s.blame(fmt.Sprintf("every append has failed for a minute, and status says %s: %q", report.Verdict, report.Reasons))
 	}
 	return u.expectRecovery(topics)

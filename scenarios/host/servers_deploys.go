@@ -220,7 +220,7 @@ func (d *deploys) loseTheServer() {
 // isStarting reports whether a process may be about to serve without a question.
 func (p *process) isStarting() bool {
 	why := p.waitsFor()
-	return !p.serves.Load() && (why == "" || p.isUpgrading() || strings.Contains(why, "restoring the cluster") && !strings.Contains(why, "another"))
+	return !p.serves.Load() && (why == "" || p.isUpgrading() || (strings.Contains(why, "restoring the cluster") && !strings.Contains(why, "another")))
 }
 
 // triesAgain reports whether a process pauses before it repeats a start that has failed.

@@ -78,7 +78,8 @@ func (d *deploys) setFormat(at *metaAddress, v format.Version) {
 	session, endpoint := must(star.NewSession(c, nil)), must(store.Connect(config.S3))
 	defer endpoint.Close()
 	m := c.Identity()
-	if m.Upgrade = (format.Upgrade{}); v > format.Format1 {
+	m.Upgrade = (format.Upgrade{})
+	if v > format.Format1 {
 		m.Upgrade.To = v
 	}
 	must(session.Commit(ctx, core.Put(keys.ClusterKey, m.Encode())))

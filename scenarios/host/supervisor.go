@@ -263,7 +263,7 @@ func (r *run) restoreObserver(n *node, log *slog.Logger) restore.Observer {
 			defer p.restores.Store(0)
 			r.checkOwnBucket(report)
 			log.Info("a restore has ended", "generation", report.Generation, "err", err)
-			if len(report.Losses) > 0 || err != nil && strings.Contains(err.Error(), "--accept-loss") {
+			if len(report.Losses) > 0 || (err != nil && strings.Contains(err.Error(), "--accept-loss")) {
 				r.s.blame(fmt.Sprintf("a restore reports losses: %q, %v", report.Losses, err))
 			}
 			return err

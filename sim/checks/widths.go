@@ -239,7 +239,7 @@ func starGroup(s *sim.Sim, e *sim.Effect, level int) group {
 	switch {
 	case branch >= starLanes && level == 2 && e.Path.Branch(1) > 0:
 		return group{"replicas", replicas(s), true}
-	case level == 2 && leaf && (branch == starAbsorb || branch == starPhase || branch >= starSettlers && branch < starRefusals):
+	case level == 2 && leaf && (branch == starAbsorb || branch == starPhase || (branch >= starSettlers && branch < starRefusals)):
 		return settleGroup(s, &e.Op)
 	case branch == starClaims && level == 3:
 		return group{"StreamsPerTxn, twice", 2 * d.StreamsPerTxn, true}

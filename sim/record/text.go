@@ -196,7 +196,8 @@ func Decode(text []byte) (*Record, error) {
 	}
 	if tape.Len() > 0 {
 		var err error
-		if r.Tape, err = unpackTape(tape.String()); err != nil {
+		r.Tape, err = unpackTape(tape.String())
+		if err != nil {
 			return fail(err)
 		}
 	}

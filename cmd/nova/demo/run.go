@@ -192,7 +192,8 @@ func (d *demo) runOn(ctx context.Context, on *stores) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.cluster.Journal.Close()) }()
-	if d.session, err = star.NewSession(d.cluster, d.tally); err != nil {
+	d.session, err = star.NewSession(d.cluster, d.tally)
+	if err != nil {
 		return err
 	}
 	defer func() { _ = d.session.Close(context.WithoutCancel(ctx)) }()

@@ -313,7 +313,7 @@ func (s *Service) Resolve(_ context.Context, q api.Request) (api.Stream, *api.De
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b, st, err := s.find(q.At)
-	if b != nil && st == nil && (q.Purpose == api.ToAppend && b.config.CreateStreamOnAppend || q.Purpose == api.ToRead && b.config.CreateStreamOnRead) {
+	if b != nil && st == nil && ((q.Purpose == api.ToAppend && b.config.CreateStreamOnAppend) || (q.Purpose == api.ToRead && b.config.CreateStreamOnRead)) {
 		if err := q.CheckNew(b.config); err != nil {
 			return nil, nil, err
 		}

@@ -133,7 +133,8 @@ func (l *look) listUploads() error {
 // beside their refs, because these two rows say which spans of a ref are live.
 func (l *look) readRows() (err error) {
 	refs, refsEnd := keys.RefsRange()
-	if l.revision, err = meta.ScanRows(l.ctx, l.c.Meta, 0, "", refs, l.addRow); err != nil {
+	l.revision, err = meta.ScanRows(l.ctx, l.c.Meta, 0, "", refs, l.addRow)
+	if err != nil {
 		return err
 	}
 	l.options.Position.Revision = cmp.Or(l.options.Position.Revision, l.revision)

@@ -62,7 +62,8 @@ func (b *Batcher) add(ctx context.Context, s *session, stream uint64, batch Batc
 	}
 	p := newPending(s, batch)
 	var err error
-	if p.loan, err = b.loan(ctx, stream, p.memory); err != nil {
+	p.loan, err = b.loan(ctx, stream, p.memory)
+	if err != nil {
 		return nil, fmt.Errorf("append to stream %d: no room in a slot: %w", stream, err)
 	}
 	if err := b.place(ctx, stream, p); err != nil {

@@ -118,7 +118,8 @@ func (a *Appender) Add(ctx context.Context, b Batch) (*Pending, error) {
 // TryAdd is Add for the usual case, in which the batch is taken at once. Otherwise it returns nil.
 func (a *Appender) TryAdd(batch Batch) *Pending {
 	b, p := a.batcher, newPending(&a.session, batch)
-	if p.loan = b.memory.TryBorrow(b.ctx, p.memory, p.memory); p.loan != nil && len(batch.Records) > 0 {
+	p.loan = b.memory.TryBorrow(b.ctx, p.memory, p.memory)
+	if p.loan != nil && len(batch.Records) > 0 {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if p.session.broken == nil && b.ctx.Err() == nil && b.hasRoom(a.stream) {

@@ -61,11 +61,13 @@ func newReal(t *testing.T) *real {
 	o := driver.Options{Dials: core.SpecDials(), Meta: meta, Stores: map[core.Store]driver.ObjectStore{}, Sinks: r.sinks, Blobs: r.blobs,
 		Cache: driver.NewCache(64 << 20), Buffer: 1 << 20, Backoff: time.Millisecond, Log: log}
 	for _, b := range []string{"one", "two"} {
-		if o.Stores[core.Store(b)], err = end.Store(core.Store(b), store.Bucket{Name: b}); err != nil {
+		o.Stores[core.Store(b)], err = end.Store(core.Store(b), store.Bucket{Name: b})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	if r.Driver, err = driver.New(o); err != nil {
+	r.Driver, err = driver.New(o)
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.Close)

@@ -131,7 +131,8 @@ type outOfSpace struct {
 func (n *outOfSpace) makeStreams() {
 	t, ctx := n.t, n.ctx
 	var err error
-	if n.s, err = star.NewSession(n.c, nil); err != nil {
+	n.s, err = star.NewSession(n.c, nil)
+	if err != nil {
 		t.Fatal(err)
 	}
 	star, err := star.Start(n.c, star.Config{ID: "s1"})

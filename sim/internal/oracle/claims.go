@@ -76,7 +76,7 @@ func (q *request) mustHaveClaim(stream uint64, v *view) bool {
 
 // mayForgetSession reports whether a star may have dropped a stream from memory since a chunk.
 func (q *request) mayForgetSession(c *chunk) bool {
-	return q.sim.Now()-c.askedAt >= q.sim.Dials.StreamIdle || c.request.claimFailed() && c.request.hasRolled() ||
+	return q.sim.Now()-c.askedAt >= q.sim.Dials.StreamIdle || (c.request.claimFailed() && c.request.hasRolled()) ||
 		q.proc.Excuses(sim.ForgottenSession, c.request.seen, nil)
 }
 

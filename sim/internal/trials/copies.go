@@ -42,7 +42,7 @@ func (t *trial) copies() {
 		if rewritten && bad != nil {
 			bad, want = nil, nil
 		}
-		if v != core.Done && !t.unheard || readOnly {
+		if (v != core.Done && !t.unheard) || readOnly {
 			want = was.Bad
 		}
 		switch {

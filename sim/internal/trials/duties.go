@@ -67,7 +67,7 @@ func (t *trial) meet() {
 	t.audit(queue, 4)
 	recorded := t.row(keys.DamagedRecords(t.stream, p.First)).Rev != 0
 	seen = seen && !t.isReplaced(&p)
-	if t.home().Lookup(p.Key) == nil || seen && !recorded || trimmed && t.hasMarker(queue) {
+	if t.home().Lookup(p.Key) == nil || (seen && !recorded) || (trimmed && t.hasMarker(queue)) {
 		t.wrong(fmt.Sprintf("the %s duty has met %s; recorded: %t, marker: %t", queue, p.Key, recorded, t.hasMarker(queue)))
 	}
 }

@@ -52,7 +52,7 @@ func (t *trial) records() {
 		if want.Since == 0 && want.Ranges != nil {
 			want.Since = check.Found.Since
 		}
-		if v != core.Done && !t.unheard || suspect.ReadOnly {
+		if (v != core.Done && !t.unheard) || suspect.ReadOnly {
 			wantRow = before
 		} else if want.Ranges != nil {
 			wantRow = want.Encode()
