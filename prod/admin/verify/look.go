@@ -185,7 +185,8 @@ func (l *look) addRowWithFooters(r core.Row, footers int64) error {
 		l.judgeOfOthers = law.NewJudge(&l.c.Dials, &l.c.Stores, nil)
 	}
 	l.judgeOfOthers.Apply(law.Change{Kind: law.RowPut, Row: r})
-	if l.otherRows++; l.otherRows == meta.PageRows {
+	l.otherRows++
+	if l.otherRows == meta.PageRows {
 		l.judgeOthers()
 	}
 	return nil
