@@ -49,6 +49,7 @@
 //     merge in a search, and prints stay readable.
 //   - A named constant of Dials bounds everything. Whatever can be long is read in
 //     pages.
+//   - A machine that gives up although no effect has failed says why, with Turn.Explain.
 //   - A machine never deletes, resolves or condemns on Unknown.
 //   - A fix is unconditional, and only the stored format selects old behaviour. A dial
 //     is a time, a size or a threshold.

@@ -25,8 +25,17 @@ type Exchange struct {
 	// stands. No machine can see either field.
 	Number func(step any) uint32
 	Steps  []uint32
-	told   []any // the steps that were told in this turn: few of them send an effect and need a number
-	has    bool
+	// Reasons are what machines have explained in this turn, if the host sets Number.
+	Reasons []Reason
+	told    []any // the steps that were told in this turn: few of them send an effect and need a number
+	has     bool
+}
+
+// Reason says why a machine gives up its work.
+type Reason struct {
+	Path Path
+	Step uint32 // see Exchange.Number
+	Text string
 }
 
 // Turn is one call of Step: the time and at most one event come in, effects go out. A
@@ -50,6 +59,7 @@ func (x *Exchange) PassedSteps() (numbers []uint32) {
 // Start begins the first turn of a machine: no event.
 func (x *Exchange) Start() Turn {
 	x.has, x.Effects, x.Steps, x.told, x.Notes = false, x.Effects[:0], x.Steps[:0], x.told[:0], x.Notes[:0]
+	x.Reasons = x.Reasons[:0]
 	return Turn{Exchange: x}
 }
 
@@ -57,6 +67,7 @@ func (x *Exchange) Start() Turn {
 func (x *Exchange) Deliver(at Path, r Reply) Turn {
 	x.Event = Event{at, r}
 	x.has, x.Effects, x.Steps, x.told, x.Notes = true, x.Effects[:0], x.Steps[:0], x.told[:0], x.Notes[:0]
+	x.Reasons = x.Reasons[:0]
 	return Turn{Exchange: x, mine: true}
 }
 
@@ -110,6 +121,14 @@ func (t Turn) Note(k NoteKind, n int64) { t.Exchange.Notes = append(t.Exchange.N
 // NoteOf is Note with a key, for logs.
 func (t Turn) NoteOf(k NoteKind, n int64, key string) {
 	t.Exchange.Notes = append(t.Exchange.Notes, Note{k, n, key})
+}
+
+// Explain says why the machine gives up its work, for the story of a simulated run. A machine calls it unless the
+// reason is a failed effect, which the host knows. A reason is no part of a machine's state, and no host acts on it.
+func (t Turn) Explain(why string) {
+	if t.Number != nil {
+		t.Reasons = append(t.Reasons, Reason{t.at, t.numberOf(t.step), why})
+	}
 }
 
 // Machine is a root machine: a whole process, or one duty that runs alone.

@@ -188,8 +188,19 @@ type Event struct {
 	Met       Cause     // the faults that the effect has met
 	Objection string    // of the guard to the effect, if it is the run's first
 	Passed    []string  // of "reply" and "panic", and in a trial: the steps that the effect's machines passed in the turn
+	Reasons   []Reason  // of "reply", and in a trial: what machines have explained in the turn
 	Trial     []*Event  // of "trial", and of a "panic" in one: the effects on the copy of the world
 	Callers   []string  // of "panic": the source line and the function of each, the innermost first
+}
+
+// Reason is a core.Reason with the names of its path and its step.
+type Reason struct{ Path, Step, Text string }
+
+func reasonsOf(x *core.Exchange) (reasons []Reason) {
+	for _, r := range x.Reasons {
+		reasons = append(reasons, Reason{r.Path.String(), boundaries.StepName(r.Step), printable(r.Text)})
+	}
+	return reasons
 }
 
 // tellWatcher hands an event to Config.Watch, if it is set.

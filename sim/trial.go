@@ -65,6 +65,7 @@ func (s *Sim) TrialTurn(x *core.Exchange, duty string, changes []world.Change) {
 	if e := t.inFlight[x.Event.Path]; e != nil {
 		delete(t.inFlight, x.Event.Path)
 		e.What, e.Reply, e.Changes, e.Passed = "land", new(x.Event.Reply), slices.Clone(changes), passedSteps(x)
+		e.Reasons = reasonsOf(x)
 		s.markObjected(e)
 	}
 	for i, sent := range x.Effects {

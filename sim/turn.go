@@ -48,7 +48,7 @@ func (s *Sim) endTurn() {
 		own = t.machineSteps
 	}
 	if t.reply != nil {
-		t.reply.Passed = stepNames(own)
+		t.reply.Passed, t.reply.Reasons = stepNames(own), reasonsOf(&p.exchange)
 	}
 	p.lastSteps, t.proc = steps, nil
 }

@@ -175,6 +175,7 @@ func (d *task) findBatch(t core.Turn, e *core.Env, slotKey string) (core.Row, co
 	for _, r := range page.Rows {
 		marker, err := format.DecodeBatchMarker(r.Val)
 		if err != nil {
+			t.Explain("a batch marker of the chain does not decode")
 			return core.Row{}, core.Again
 		}
 		if slices.ContainsFunc(marker.Slots, func(s format.BatchSlot) bool { return s.Slot == slot && s.State != format.SlotWrittenOff }) {

@@ -164,6 +164,7 @@ func (d *GCRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			case v != core.Done:
 				return v
 			case d.damage.Found.Object != due.Object:
+				t.Explain("the rewrite has met damage, but a check finds none in the object")
 				return core.Again
 			case !d.damage.Recorded:
 				d.why = "the object is missing or damaged: put it back, or run nova upgrade and see nova lost ls"

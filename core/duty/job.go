@@ -55,6 +55,7 @@ func (j *job[M]) run(t core.Turn, e *core.Env, q keys.Queue, lane []Due, beside 
 			}
 			j.step, j.verdict = admit(t, e, q, &due, found)
 			if j.stuck && j.step == jobRunDuty { // It would wait for the same store, and hold up the page.
+				t.Explain("an earlier trim-check of the same chain has just failed")
 				j.step, j.verdict = jobMoveAway, core.Again
 			}
 		case jobStraighten: // The schedule row is not the one of its marker, as both were read.
@@ -69,6 +70,9 @@ func (j *job[M]) run(t core.Turn, e *core.Env, q keys.Queue, lane []Due, beside 
 		case jobRunDuty: // 2. Run the duty.
 			if j.verdict = duty(&j.duty, t, e, &due); j.verdict == core.Working {
 				return false
+			}
+			if j.verdict == core.Broken {
+				t.Explain(reason(&j.duty))
 			}
 			j.step = jobTakeNext
 			if j.verdict != core.Done {
@@ -103,6 +107,7 @@ func admit(t core.Turn, e *core.Env, q keys.Queue, due *Due, found *level) (jobS
 	marker, err := failures(q, due)
 	switch {
 	case err != nil:
+		t.Explain("the marker does not decode")
 		return jobMoveAway, core.Broken
 	case marker.stray:
 		return jobStraighten, core.Working

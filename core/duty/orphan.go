@@ -115,6 +115,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 		switch core.AtStep(&t, d.step) {
 		case orphanChooseLook: // 1. The schedule row only leads here: the intent says when it is ripe.
 			if !plan.OrphanRipe(&e.Dials, &j.intent, t.Now) {
+				t.Explain("the intent's grace is not over")
 				return core.Again
 			}
 			d.step = orphanCondemn
@@ -164,6 +165,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			switch {
 			case len(listing.Items) > 0:
 				if d.listings++; d.listings > abortRounds {
+					t.Explain("the store still lists uploads after several rounds of aborts")
 					return core.Again
 				}
 				d.uploads, d.step = listing.Items, orphanAbortUploads
@@ -206,6 +208,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			d.duplicate, d.step = protocol.Duplicate{}, orphanDelete
 		case orphanDelete:
 			if !d.call.Sent() && j.early(t, e) {
+				t.Explain("its clock check has refused: the grace since the first look is not over")
 				return core.Again
 			}
 			if v := d.do(t, func() core.Op { return core.Delete(j.stored()) }); v != core.Done {
@@ -215,6 +218,7 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			d.step = orphanResolve
 		case orphanResolve: // 7. A ref names the object, or it is gone; no upload is left.
 			if !d.call.Sent() && j.early(t, e) {
+				t.Explain("its clock check has refused: the grace since the first look is not over")
 				return core.Again
 			}
 			return d.do(t, func() core.Op {

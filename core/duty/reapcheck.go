@@ -101,7 +101,7 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				d.step = reapCheckDamage
 				continue
 			}
-			next, v := d.choose(t.Now, e.Dials.ReadGrace, marker.Confirmed, due.At)
+			next, v := d.choose(t, e.Dials.ReadGrace, marker.Confirmed, due.At)
 			if v != core.Done {
 				return v
 			}
@@ -112,7 +112,8 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			case v != core.Done:
 				return v
 			case !d.damage.names(due.Object) || d.damage.Recorded:
-			case d.damage.Found.Ranges == nil: // It is back.
+			case d.damage.Found.Ranges == nil:
+				t.Explain("the object was missing or damaged, and is back")
 				return core.Again
 			default:
 				d.why = "the object is missing or its footer is damaged, and a ref names it: put it back, or run nova upgrade and see nova lost ls"
@@ -166,7 +167,10 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			if !answered {
 				return core.Working
 			}
-			if reply.Outcome != core.OK || t.Now < d.foundDead { // A clock that went back measures no grace.
+			if t.Now < d.foundDead {
+				t.Explain("its clock went back, and so measures no grace")
+			}
+			if reply.Outcome != core.OK || t.Now < d.foundDead {
 				return core.Again
 			}
 			if t.Now >= d.foundDead+e.Dials.ReadGrace {
@@ -195,7 +199,8 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 
 // choose is the step that follows from what the probe found. Every verdict but Done is the
 // duty's own. Ripe is the time for which the marker was armed.
-func (d *ReapCheck) choose(now, grace core.Ms, confirmed bool, ripe core.Ms) (reapStep, core.Verdict) {
+func (d *ReapCheck) choose(t core.Turn, grace core.Ms, confirmed bool, ripe core.Ms) (reapStep, core.Verdict) {
+	now := t.Now
 	switch d.probe.Found {
 	case plan.Stand, plan.Gone:
 		return reapResolve, core.Done
@@ -210,6 +215,7 @@ func (d *ReapCheck) choose(now, grace core.Ms, confirmed bool, ripe core.Ms) (re
 	}
 	switch {
 	case confirmed && now < ripe: // A clock that was ahead started the duty, and is right again.
+		t.Explain("its clock check has refused: the read grace is not over")
 		return 0, core.Again
 	case confirmed:
 		return reapDelete, core.Done

@@ -209,6 +209,7 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				continue
 			}
 			if d.startedEarly(t, due.At) {
+				t.Explain("its clock check has refused: the marker is not due yet")
 				return core.Again
 			}
 			v := d.do(t, func() core.Op {
@@ -318,6 +319,7 @@ func (d *Retention) expireChunks(footer *core.Reply, stream uint64, entry *forma
 // falls to the watermark: what lies below that can go all the same.
 func (d *Retention) raiseWatermark(t core.Turn, e *core.Env, id uint64) core.Verdict {
 	if d.startedEarly(t, d.cutoff+d.maxAge) { // The clock that took these records for old is right again.
+		t.Explain("its clock check has refused: the cutoff for expired records is later than the clock and the policy allow")
 		return core.Again
 	}
 	reply, answered := d.call.AwaitFunc(t, func() core.Op {

@@ -78,6 +78,7 @@ func (d *emptyCheck) run(t core.Turn, e *core.Env, due *Due, id uint64) core.Ver
 			}
 		case emptyDeleteStream:
 			if d.startedEarly(t, d.rows.Deadline()) {
+				t.Explain("its clock check has refused: the stream has not been empty for long enough")
 				return core.Again
 			}
 			return d.do(t, func() core.Op { return due.Resolve(d.rows.Delete(&e.Dials, id, t.Now)...) })

@@ -72,12 +72,13 @@ func suspectsSources(fault protocol.Fault) bool {
 
 // avoidDamage is called once the sources of a failed output are inspected. Working means that the
 // stream goes on with its next window, without the damaged source.
-func (m *rewriteStream) avoidDamage(v core.Verdict) core.Verdict {
+func (m *rewriteStream) avoidDamage(t core.Turn, v core.Verdict) core.Verdict {
 	switch p := &m.damage.Found; {
 	case v != core.Done:
 		return v
 	case p.Replicas == nil: // The damage was in a copy, or has passed.
 		if m.noCopy, m.lostRaces = true, m.lostRaces+1; m.lostRaces > maxLostRaces {
+			t.Explain("its writes keep meeting damage that no check of their sources finds")
 			return core.Again
 		}
 	case !p.InSlot():

@@ -218,7 +218,7 @@ func (m *rewriteStream) Step(t core.Turn, e *core.Env, job *streamJob, warm *war
 			if v == core.Working {
 				return v
 			}
-			if v = m.avoidDamage(v); v != core.Working {
+			if v = m.avoidDamage(t, v); v != core.Working {
 				return v
 			}
 			*m = m.nextWindow()
@@ -328,6 +328,7 @@ func (m *rewriteStream) judgeOutput(t core.Turn, v core.Verdict, job *streamJob)
 	} else if m.lostRaces++; m.lostRaces > maxLostRaces {
 		// The object that stands has none of the rows: a GC rewrite of the stream's last object was
 		// the first to publish under this key.
+		t.Explain("an object without its records keeps taking the key of its output")
 		return core.Again
 	}
 	m.hasCommitted = true

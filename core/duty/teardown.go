@@ -198,6 +198,7 @@ func (d *Teardown) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			// walk, remove the tombstone.
 			if due.Final && d.startedEarly(t, due.At) {
 				// The tombstone must stand for the whole quiesce. The refs may go earlier.
+				t.Explain("its clock check has refused: the quiesce is not over")
 				return core.Again
 			}
 			v := d.do(t, func() core.Op { return d.purge(t.Now, e, due) })

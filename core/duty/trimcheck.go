@@ -219,6 +219,9 @@ func (d *TrimCheck) deleteSlots(t core.Turn, e *core.Env, due *Due, r format.Tri
 	replicas := len(d.stores)
 	early := t.Now < r.RewrittenAt+e.Dials.ReadGrace // The clock went back: the grace is not over after all.
 	d.undeleted = d.undeleted || early
+	if early {
+		t.Explain("its clock check has refused: the read grace is not over")
+	}
 	if !d.deletes.Run(t, d.pageSize(e, r)*replicas, e.Dials.DeleteBatch, func(i int, c *core.Call, t core.Turn) bool {
 		if !c.Sent() && early {
 			return true

@@ -143,8 +143,10 @@ func (a *Absorb) Step(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 			case a.Checkpoint >= b.end():
 				return core.Done
 			case a.Checkpoint != b.first():
+				t.Explain("the chain's checkpoint is not at the first slot of its batch")
 				return core.Again
-			case b.Claim.Rev == 0 && head.Val.State != format.ChainOpen: // The chain was cut: its settler absorbs the rest.
+			case b.Claim.Rev == 0 && head.Val.State != format.ChainOpen:
+				t.Explain("the chain was cut, so its settler absorbs the rest")
 				return core.Again
 			}
 			a.step = absorbReadMarker
@@ -193,6 +195,9 @@ func (a *Absorb) Step(t core.Turn, e *core.Env, b *Batch) core.Verdict {
 			if v == core.Again && b.isLong(e) { // A new Absorb would begin with the first stream.
 				a.step = a.startOver(core.Unknown)
 				continue
+			}
+			if v == core.Again {
+				t.Explain("a stream's rows could not be read, or the stream was torn down or opened elsewhere")
 			}
 			if v != core.Done {
 				return v

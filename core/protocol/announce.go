@@ -44,7 +44,7 @@ func (p *Publish) announce(t core.Turn, e *core.Env, o *plan.Output) core.Verdic
 			if !answered {
 				return core.Working
 			}
-			next, v := p.judgeIntent(o, r)
+			next, v := p.judgeIntent(t, o, r)
 			if v != core.Done {
 				return v
 			}
@@ -94,7 +94,7 @@ func (p *Publish) readIntent(t core.Turn, c *request) (r *core.Reply, answered b
 // judgeIntent takes the intent that stands. An intent with this very attempt's id is adopted
 // like any other: an id names a path and a time, and an earlier attempt of the same process
 // may have had the same id, and have left requests in flight.
-func (p *Publish) judgeIntent(o *plan.Output, r *core.Reply) (next announceStep, v core.Verdict) {
+func (p *Publish) judgeIntent(t core.Turn, o *plan.Output, r *core.Reply) (next announceStep, v core.Verdict) {
 	switch {
 	case r.Outcome == core.Absent && p.triesAgain():
 		return announceWriteIntent, core.Done
@@ -106,6 +106,7 @@ func (p *Publish) judgeIntent(o *plan.Output, r *core.Reply) (next announceStep,
 	case err != nil || intent.Condemned || intent.Shared && intent.CreatedRev == 0:
 		return 0, core.Broken
 	case intent.Store != o.Home: // Announced while another store was the home: an entry could not say where the object stands.
+		t.Explain("the intent names another store than the home store")
 		return 0, core.Again
 	}
 	p.intent, p.Durable.Intent.Rev = intent, r.Rev
@@ -146,6 +147,9 @@ func (p *Publish) confirmRight(t core.Turn, e *core.Env, c *request) core.Verdic
 		return core.Working
 	}
 	if r.Outcome != core.OK || !p.stillHolds(r) {
+		if _, definite := r.Found(); definite {
+			t.Explain("it has lost the intent of its output")
+		}
 		return core.Again
 	}
 	p.Durable.Intent.Rev, p.confirmed = r.Rev, max(p.confirmed, c.sentAt)

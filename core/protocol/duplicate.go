@@ -53,6 +53,7 @@ func (d *Duplicate) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.S
 				return v
 			}
 			if d.read.Gone { // Its chunks are unknown, and it may be back before a delete arrives.
+				t.Explain("the object has disappeared")
 				return core.Again
 			}
 			d.chunks, d.step = d.read.Footer.Chunks(), duplicateReadStream
@@ -81,7 +82,7 @@ func (d *Duplicate) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.S
 			if !answered {
 				return core.Working
 			}
-			if v := d.takeEntry(page); v != core.Done {
+			if v := d.takeEntry(t, page); v != core.Done {
 				return v
 			}
 			d.step = duplicateReadOther
@@ -91,6 +92,7 @@ func (d *Duplicate) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.S
 				return min(v, core.Again)
 			}
 			if d.read.Gone || other.Key == object.Key {
+				t.Explain("it finds no other object with the same records")
 				return core.Again
 			}
 			d.step = duplicateCheckOther
@@ -100,6 +102,7 @@ func (d *Duplicate) Step(t core.Turn, e *core.Env, object core.Obj, name *keys.S
 				return v
 			}
 			if d.sums.Absent {
+				t.Explain("the other object with the same records has disappeared")
 				return core.Again
 			}
 			has, first := map[format.Chunk]bool{}, d.chunks[0]
@@ -134,7 +137,7 @@ func (d *Duplicate) drop(safe func(format.Chunk) bool) {
 }
 
 // takeEntry takes the catalog entry that covers the first chunk.
-func (d *Duplicate) takeEntry(page *core.Reply) core.Verdict {
+func (d *Duplicate) takeEntry(t core.Turn, page *core.Reply) core.Verdict {
 	first := &d.chunks[0]
 	if page.Outcome != core.OK {
 		return core.Again
@@ -146,6 +149,7 @@ func (d *Duplicate) takeEntry(page *core.Reply) core.Verdict {
 	i := slices.IndexFunc(ref.Entries, func(e format.Entry) bool { return e.LiveFrom < first.End() && first.First < e.End() })
 	switch {
 	case err != nil || i < 0: // A slot has it, or it was trimmed just now.
+		t.Explain("no ref names a settled object for its first record")
 		return core.Again
 	case ref.Entries[i].Lost:
 		return d.onlyCopy(first)

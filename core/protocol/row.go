@@ -38,6 +38,7 @@ func Lookup[T any](c *core.Call, t core.Turn, key string, decode func(string) (T
 func Read[T any](c *core.Call, t core.Turn, key string, decode func(string) (T, error)) (Row[T], core.Verdict) {
 	r, v := Lookup(c, t, key, decode)
 	if v == core.Done && r.Rev == 0 {
+		t.Explain("a row that it needs is absent")
 		return r, core.Again
 	}
 	return r, v

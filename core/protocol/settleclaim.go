@@ -67,6 +67,7 @@ func (k *settleClaim) take(t core.Turn, e *core.Env, c *Chain, record core.Versi
 			case r.Outcome == core.OK && r.Val == k.attempt: // Also at the last try: a claim that is left behind blocks the chain.
 				return k.hold(t, core.Version{Key: key, Rev: r.Rev})
 			case k.tries > claimTries:
+				t.Explain("it has tried too often to claim the chain")
 				return core.Again
 			case r.Outcome == core.Absent:
 				k.step = claimWriteKey
@@ -76,6 +77,7 @@ func (k *settleClaim) take(t core.Turn, e *core.Env, c *Chain, record core.Versi
 				k.attempt = withTakeovers(e.Attempt(t), takeovers(r.Val)+1)
 			default:
 				t.NoteOf(core.NoteClaimLost, 1, key)
+				t.Explain("another settler has claimed the chain")
 				return core.Again
 			}
 		case claimDropStale:
@@ -117,6 +119,7 @@ func (k *settleClaim) confirm(t core.Turn) core.Verdict {
 		return core.Done
 	case r.Outcome == core.OK || r.Outcome == core.Absent: // The claim is lost for good: there is nothing to release.
 		t.NoteOf(core.NoteClaimLost, 1, k.mark.Key)
+		t.Explain("it has lost its claim on the chain")
 		k.mark = core.Version{}
 	}
 	return core.Again

@@ -50,6 +50,7 @@ func (p *Publish) cover(t core.Turn, o *plan.Output, footer format.Footer) publi
 	case plan.MatchShorter:
 		return p.fail(KeyTaken, -1)
 	case plan.MatchOther:
+		t.Explain("an object with other records has the key of its output")
 		return p.leave(core.Again)
 	}
 	sources := make([]plan.SourceRead, p.footers.Len())

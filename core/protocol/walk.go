@@ -71,7 +71,7 @@ func (w *Walk) Step(t core.Turn, e *core.Env, of *Retire) core.Verdict {
 			}
 			w.takePage(r, of.Below)
 			if len(w.refs) == 0 {
-				return w.verdict()
+				return w.verdict(t)
 			}
 			w.step = walkRetireRefs
 		case walkRetireRefs:
@@ -113,11 +113,12 @@ func (w *Walk) takePage(page *core.Reply, below uint64) {
 	}
 }
 
-func (w *Walk) verdict() core.Verdict {
+func (w *Walk) verdict(t core.Turn) core.Verdict {
 	switch {
 	case w.broken:
 		return core.Broken
-	case w.from > 0: // Some refs had to stay.
+	case w.from > 0:
+		t.Explain("some refs had to stay, because the metastore has no space for their markers")
 		return core.Again
 	}
 	return core.Done

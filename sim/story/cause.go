@@ -26,6 +26,7 @@ type lead struct {
 	finding finding
 	last    *sim.Event
 	effects []*sim.Event // of the job, with the faults that hit them, up to last
+	gaveUp  string       // where and why, if last postpones the job's marker
 }
 
 // withTrial ends a run's events with those of its failed trial, unless the guard has objected before.
@@ -56,7 +57,7 @@ func lastIndex(all []*sim.Event, fits func(*sim.Event) bool) int {
 func (s *Story) findLead(all, trial []*sim.Event) int {
 	i, found := lastIndex(all, isObjected), byObjection
 	if i < 0 && len(trial) > 0 {
-		s.lead = lead{byTrial, trial[len(trial)-1], trial}
+		s.lead = lead{finding: byTrial, last: trial[len(trial)-1], effects: trial}
 		s.Job = slices.DeleteFunc(slices.Clone(trial), func(e *sim.Event) bool { return !e.Op.Mutates() })
 		return len(all) - 1
 	}
@@ -79,7 +80,7 @@ func (s *Story) followJob(all []*sim.Event, found finding) {
 	mutations, began := JobOf(all)
 	j := jobOf(last)
 	s.Job = mutations
-	s.lead = lead{found, last, slices.DeleteFunc(slices.Clone(all[began+1:]), func(e *sim.Event) bool { return !j.has(e) })}
+	s.lead = lead{finding: found, last: last, effects: slices.DeleteFunc(slices.Clone(all[began+1:]), func(e *sim.Event) bool { return !j.has(e) })}
 }
 
 // lastWork returns the index of the last effect that is about a subject or changes a row of it, or -1.

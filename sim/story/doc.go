@@ -21,6 +21,9 @@
 // job is one marker's duty, the markers of one chain in a page, or what a branch of another process
 // did since it last waited.
 //
+// If a job in the story has given up, the story says in which step, and why: by the reason that the job has given
+// (core.Turn.Explain), or by its last effect that has failed (giveup.go).
+//
 // The story of a trial also lists what its machines have read. That of a panic has only the callers, and the
 // job whose turn has panicked (panic.go).
 //

@@ -136,6 +136,7 @@ func Tell(all []*sim.Event, b *law.Breach) *Story {
 	}
 	s.Events = heaviestEvents(events, MaxEvents)
 	s.Omitted = len(events) - len(s.Events)
+	s.explainGivingUp(all)
 	return s
 }
 
@@ -295,6 +296,9 @@ func (s *Story) Lines() []string {
 		out = append(out, s.panicLines()...)
 	} else {
 		out = append(out, s.lead.verdictLines(s.Breach.What)...)
+	}
+	if s.lead.gaveUp != "" {
+		out = append(out, "  "+s.lead.gaveUp)
 	}
 	var names []string
 	for i := range s.Subjects {
