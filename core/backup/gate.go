@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"fmt"
+
 	"nova/core"
 	"nova/core/keys"
 )
@@ -103,6 +105,10 @@ func (g *Gate) Divide(f *Flush) {
 // Instant is a time by two clocks. The steady one may stop while the machine is suspended, and the wall
 // clock may be set back, so both must agree.
 type Instant struct{ Wall, Steady core.Ms }
+
+func (i Instant) String() string {
+	return fmt.Sprintf("%d ms (%d by the steady clock)", i.Wall, i.Steady)
+}
 
 // Within reports whether the instant is at most some span before another.
 func (i Instant) Within(span core.Ms, later Instant) bool {

@@ -152,7 +152,7 @@ func (p *plan) verify(s *sim.Sim, l *checks.Ledger, o *world.Object, c *format.C
 	got := l.Whole(&b)
 	switch {
 	case got == nil || got.Stream != p.stream || c.Stream != p.stream || got.Count != c.Count:
-		s.BreakLaw(law.Bytes, "%s: the chunk at %d of stream %d has bytes that nobody submitted for it (%v)", o.Key, c.First, p.stream, got)
+		s.BreakLaw(law.Bytes, "%s: the chunk at %d of stream %d has bytes that nobody submitted for it %s", o.Key, c.First, p.stream, sim.Describe(got))
 	case got.Acked && got.First != c.First:
 		s.BreakLaw(law.Bytes, "%s: blob %d of stream %d was acknowledged at %d and reads at %d", o.Key, got.Blob, p.stream, got.First, c.First)
 	case c.CRC != b.CRC(0, b.Size()):

@@ -81,7 +81,7 @@ func (b *builder) putRow(key, val string) core.Version {
 func (b *builder) putObject(at core.Obj, bytes string) {
 	op := core.Create(at, core.LiteralBody(bytes), never)
 	if r := b.world.initial.Apply(&op, world.When{Now: b.now, Admitted: b.now}); r.Outcome != core.OK {
-		panic(fmt.Sprintf("explore: create %v: %v", at, r.Outcome))
+		panic(fmt.Sprintf("explore: create %s/%s: %v", at.Store, at.Key, r.Outcome))
 	}
 }
 

@@ -147,7 +147,7 @@ func TestTheStoryOfATrialHasItsReadsAndNoUnrelatedFault(t *testing.T) {
 func TestAMarkerSaysHowOftenItHasFailed(t *testing.T) {
 	const twiceDefinitely = 2<<12 | 2
 	wantAll(t, story.RowValue(format.ReapMarker{Attempts: twiceDefinitely, Footer: format.FooterWindow{Off: 700, Len: 100}}.Encode()), "failed 2 times")
-	if got := story.RowValue(format.TrimCheckMarker{Attempts: twiceDefinitely}.Encode()); got != "TrimCheckMarker{2}" {
+	if got := story.RowValue(format.TrimCheckMarker{Attempts: twiceDefinitely}.Encode()); got != "trim check marker (attempts 2)" {
 		t.Error(got)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
-	"nova/core/plain"
 	"nova/internal/human"
+	"nova/sim"
 	"nova/sim/world"
 )
 
@@ -37,12 +37,12 @@ func inWords[T any](decode func(string) (T, error), words func(*T) string) print
 			return "", ""
 		}
 		unpackAttempts(reflect.ValueOf(&v).Elem())
-		return words(&v), plain.Print(&v)
+		return words(&v), sim.DescribeWithType(v)
 	}
 }
 
 func byFields[T any](decode func(string) (T, error)) printer {
-	return inWords(decode, func(v *T) string { return plain.Print(v) })
+	return inWords(decode, func(v *T) string { return sim.DescribeWithType(*v) })
 }
 
 func printValue(val string) (words, fields string) {

@@ -63,7 +63,7 @@ func TestAStoryShowsAChangeThatWordsWouldHide(t *testing.T) {
 	key, was, val := keys.Ref(17, 48), catalogRow(func(*format.Entry) {}), catalogRow(func(e *format.Entry) { e.Bytes = 901 })
 	op := core.Txn(core.Put(key, val))
 	write := &sim.Event{What: "land", Op: &op, Reply: &core.Reply{}, Broke: true, Changes: []world.Change{{Kind: world.RowPut, Key: key, Val: val, Was: was}}}
-	wantAll(t, story.Tell([]*sim.Event{write}, &law.Breach{Law: law.Bytes, What: key + " has a wrong size"}).Text(), "Bytes:901", "Bytes:900")
+	wantAll(t, story.Tell([]*sim.Event{write}, &law.Breach{Law: law.Bytes, What: key + " has a wrong size"}).Text(), "bytes 901", "bytes 900")
 }
 
 func TestALostEntryNamesNoObject(t *testing.T) {

@@ -84,13 +84,13 @@ func (q *request) checkAcks(a *serve.Answer) {
 		case ack.Reason == serve.None:
 			before := st.StateAfter(c.index)
 			if behind || ack != (serve.Ack{First: before.Next, Timestamp: before.Timestamp}) {
-				q.wrong(law.Contract, "blob %d of stream %d is acknowledged with %+v; the model was at %+v; its session had ended: %t", c.Blob, c.Stream, ack, before, behind)
+				q.wrong(law.Contract, "blob %d of stream %d is acknowledged with %s; the model was at %s; its session had ended: %t", c.Blob, c.Stream, sim.Describe(ack), sim.Describe(before), behind)
 			}
 			c.acked, st.told, last = true, max(st.told, c.index+1), c
 		case ack == serve.Ack{Reason: serve.Deleted} && st.IsDeleted():
 		default:
 			if (!behind || ack != serve.Ack{Reason: serve.Behind}) && !q.mayRefuseChunk(c, ack) {
-				q.wrong(law.Contract, "blob %d of stream %d is refused without cause: %+v; the model went from %+v to %+v", c.Blob, c.Stream, ack, st.StateAfter(c.told), st.Tail())
+				q.wrong(law.Contract, "blob %d of stream %d is refused without cause: %s; the model went from %s to %s", c.Blob, c.Stream, sim.Describe(ack), sim.Describe(st.StateAfter(c.told)), sim.Describe(st.Tail()))
 			}
 			if q.refuse(c); c.Session != 0 {
 				ended = append(ended, c.Session)
@@ -120,7 +120,7 @@ func (q *request) checkPlace(p *serve.SlotPlace, c *chunk) {
 	head := q.row(keys.ChainHead(c.slot.Star, c.slot.Epoch))
 	if p.Epoch != c.slot.Epoch || p.Slot != c.slot.Slot ||
 		head.Rev != 0 && (p.Checkpoint > decoded(head.Val, format.DecodeChainHead).Checkpoint || !slices.Equal(p.Stores, q.chain(c.slot.Star, c.slot.Epoch).Stores)) {
-		q.wrong(law.Contract, "blob %d is said to be at %+v, which does not fit %s", c.Blob, *p, keys.Slot(c.slot.Star, c.slot.Epoch, c.slot.Slot))
+		q.wrong(law.Contract, "blob %d is said to be at %s, which does not fit %s", c.Blob, sim.Describe(p), keys.Slot(c.slot.Star, c.slot.Epoch, c.slot.Slot))
 	}
 }
 

@@ -68,12 +68,12 @@ func (q *End) Found(m *serve.FindEnd, v core.Verdict) {
 	case next < q.proven || next < q.least && !q.mayMiss(st.chunks[st.Index(next)]):
 		q.wrong(law.Acked, "stream %d is said to end at %d, and had records up to %d before the request", id, next, q.least)
 	case next != state.Next || m.Tail.Timestamp != state.Timestamp:
-		q.wrong(law.Acked, "stream %d is said to end at %+v; what is committed there ends at %d with timestamp %d", id, m.Tail, state.Next, state.Timestamp)
+		q.wrong(law.Acked, "stream %d is said to end at %s; what is committed there ends at %d with timestamp %d", id, sim.Describe(m.Tail), state.Next, state.Timestamp)
 	}
 	for i := len(m.Extents) - 1; i >= 0; i-- {
 		x := &m.Extents[i]
 		if x.End() != next || !q.describesSlot(x, st.between(x.First, x.End())) {
-			q.wrong(law.Acked, "the end of stream %d has, before %d, the extent %+v, which the model has not", id, next, *x)
+			q.wrong(law.Acked, "the end of stream %d has, before %d, the extent %s, which the model has not", id, next, sim.Describe(x))
 		}
 		next = x.First
 	}

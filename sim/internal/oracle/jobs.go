@@ -309,9 +309,9 @@ func (o *Oracle) checkMarkers(e *sim.Effect, cs []world.Change) {
 	}
 	switch {
 	case is.all != was.all+1 || is.definite < was.definite:
-		o.sim.BreakLaw(law.Drains, "%s had failed %+v times, and now %+v", next.Key(), was, is)
+		o.sim.BreakLaw(law.Drains, "%s: its count of failures goes from %d (%d definite) to %d (%d definite)", next.Key(), was.all, was.definite, is.all, is.definite)
 	case !j.missed && !o.hadCause(e, &next, is.definite > was.definite):
-		o.sim.BreakLaw(law.Drains, "%s has failed (%+v times) without cause", next.Key(), is)
+		o.sim.BreakLaw(law.Drains, "%s: its job has given up without cause (failures so far: %d, of which %d are definite)", next.Key(), is.all, is.definite)
 	case next.Queue != keys.GC && next.At != e.SentByClock+wait && !clockJumped(e.Proc):
 		o.sim.BreakLaw(law.Drains, "%s has failed %d times at %d, and its backoff is %d ms", next.Key(), is.all, e.SentByClock, wait)
 	}

@@ -9,6 +9,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/sim"
 	"nova/sim/world"
 )
 
@@ -89,7 +90,7 @@ func (o *Oracle) checkOperatorWrite(c *world.Change) {
 	}
 	switch p := o.process(e.Proc); {
 	case p.unparking != nil && strings.HasPrefix(c.Key, "park/") && !meansParked(p.unparking, c.Key):
-		o.sim.BreakLaw(law.Contract, "%s is put back, and the order was %+v", c.Key, *p.unparking)
+		o.sim.BreakLaw(law.Contract, "%s is put back, and the order was %s", c.Key, sim.Describe(p.unparking))
 	case p.loss != nil:
 		for _, slot := range SlotsIn(c.Key, c.Val, format.SlotAccepted) {
 			switch {
@@ -140,7 +141,7 @@ func (c *Call) Accepted(v core.Verdict, report []admin.Accepted) {
 		ok = ok && len(a.Slots) > 0 && !slices.ContainsFunc(a.Slots, func(n uint64) bool { return !c.accepted[law.Loss{Star: a.Star, Epoch: a.Epoch, Slot: n}] })
 	}
 	if !ok {
-		c.wrong(law.Contract, "an acceptance ends %s with %+v; it wrote %d markers and left %d", v, report, c.process(c.proc).batches, c.untouched())
+		c.wrong(law.Contract, "an acceptance ends %s with %s; it wrote %d markers and left %d", v, sim.Describe(report), c.process(c.proc).batches, c.untouched())
 	}
 }
 
@@ -182,6 +183,6 @@ func (c *Call) Decommissioned(order *admin.Order, v core.Verdict, r *admin.Repor
 		ok = ok && has(admin.Damaged) && (c.metDamage() || c.metHarm(keys.StarPrefix(order.Star)))
 	}
 	if !ok {
-		c.wrong(law.Contract, "the decommission %+v ends %s with %+v; it is in phase %d, ripened %d, reaped %d and resolved %d", *order, v, *r, phase, p.batches, p.chains, p.markers+p.parked)
+		c.wrong(law.Contract, "the decommission %s ends %s with %s; it is in phase %d, ripened %d, reaped %d and resolved %d", sim.Describe(order), v, sim.Describe(r), phase, p.batches, p.chains, p.markers+p.parked)
 	}
 }

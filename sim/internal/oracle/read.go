@@ -7,6 +7,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
+	"nova/sim"
 	"nova/sim/world"
 )
 
@@ -84,7 +85,7 @@ func (r *Read) checkExtents(p *serve.ReadPlan) {
 	for i := range p.Extents {
 		x := &p.Extents[i]
 		if next >= wanted || x.First > next || x.End() <= next || i > 0 && x.First != next || !r.describes(x, st.between(x.First, x.End())) {
-			r.wrong(law.Acked, "a read of %d records of stream %d from %d has, at %d, the extent %+v, which the model has not", r.Limit, r.Stream, r.From, next, *x)
+			r.wrong(law.Acked, "a read of %d records of stream %d from %d has, at %d, the extent %s, which the model has not", r.Limit, r.Stream, r.From, next, sim.Describe(x))
 		}
 		next = x.End()
 	}
@@ -123,7 +124,7 @@ func (r *Read) Fetched(p *serve.ReadPlan, op *core.Op, out core.Outcome, body wo
 	r.fetched[op.Num] = true
 	x := &p.Extents[op.Num]
 	if got, want := r.ledger.Whole(&body), r.stream(r.Stream).between(x.First, x.End()); got == nil || want == nil || got.Blob != want[0].Blob {
-		r.wrong(law.Bytes, "a read of [%d, %d) of stream %d gets %v", x.First, x.End(), r.Stream, got)
+		r.wrong(law.Bytes, "a read of [%d, %d) of stream %d gets %v", x.First, x.End(), r.Stream, sim.Describe(got))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/internal/model"
+	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/world"
 )
@@ -65,7 +66,7 @@ func (o *Oracle) commit(c *chunk) {
 	latest := min(st.newest, o.sim.Now()+2*o.sim.Dials.Skew)
 	switch {
 	case got.Stream != c.Stream || got.First != e.Before.Next || got.Count != c.Count || got.Len != c.Len || got.CRC != c.CRC:
-		o.sim.BreakLaw(law.Acked, "%s has blob %d as %+v, and the model as [%d, %d) of stream %d", key, c.Blob, got, e.Before.Next, e.After.Next, c.Stream)
+		o.sim.BreakLaw(law.Acked, "%s has blob %d as %s, and the model as [%d, %d) of stream %d", key, c.Blob, sim.Describe(got), e.Before.Next, e.After.Next, c.Stream)
 	case got.FirstTimestamp != e.Timestamps[0] || got.LastTimestamp != e.After.Timestamp:
 		o.sim.BreakLaw(law.Cursors, "%s gives blob %d the timestamps [%d %d], and the model %d", key, c.Blob, got.FirstTimestamp, got.LastTimestamp, e.Timestamps)
 	case got.Oldest < min(c.Oldest, c.askedAt) || got.Newest < min(c.Newest, c.askedAt) || got.Newest > latest:
@@ -103,7 +104,7 @@ func (o *Oracle) checkWriter(c *world.Change) {
 		}
 	}
 	if got != want {
-		o.sim.BreakLaw(law.Contract, "%s is %+v, and by the model %+v", c.Key, got, want)
+		o.sim.BreakLaw(law.Contract, "%s is %s, and by the model %s", c.Key, sim.Describe(got), sim.Describe(want))
 	}
 	if state.Trim > 0 && number(o.row(keys.Trim(id)).Val) < state.Trim {
 		o.sim.BreakLaw(law.Contract, "%s covers a command that trims to %d, and the watermark is lower", c.Key, state.Trim)
@@ -116,13 +117,13 @@ func (o *Oracle) checkRef(c *world.Change) {
 	ref, st := decoded(c.Val, format.DecodeRef), o.stream(id)
 	if ref.Kind == format.SpanRow {
 		if chain := o.chain(ref.Star, ref.Epoch); ref.Class != chain.Class || !slices.Equal(ref.Stores, chain.Stores) {
-			o.sim.BreakLaw(law.Bytes, "%s names class %d in %v, and its chain is %+v", c.Key, ref.Class, ref.Stores, chain)
+			o.sim.BreakLaw(law.Bytes, "%s names class %d in %v, and its chain is %s", c.Key, ref.Class, ref.Stores, sim.Describe(chain))
 		}
 	}
 	for _, span := range ref.Spans {
 		cs := st.between(span.Chunk.First, span.Chunk.End())
 		if cs == nil || cs[0].stored != span.Chunk || cs[0].slot != (law.Loss{Star: ref.Star, Epoch: ref.Epoch, Slot: span.Slot}) {
-			o.sim.BreakLaw(law.Bytes, "%s has the span %+v, which was not committed", c.Key, span)
+			o.sim.BreakLaw(law.Bytes, "%s has the span %s, which was not committed", c.Key, sim.Describe(span))
 		}
 	}
 	for _, e := range ref.Entries {

@@ -4,6 +4,7 @@ import (
 	"nova/core/format"
 	"nova/core/law"
 	"nova/core/serve"
+	"nova/sim"
 	"nova/sim/world"
 )
 
@@ -42,6 +43,6 @@ func (o *Oracle) checkSettings(c *world.Change) {
 	}
 	got, want := descriptor(c.Val), configured(descriptor(c.Was), o.process(e.Proc).settings)
 	if want.Policy = got.Policy; got != want {
-		o.sim.BreakLaw(law.Contract, "%s changes %s to %+v, and not to %+v", e.Proc.Name, c.Key, got, want)
+		o.sim.BreakLaw(law.Contract, "%s changes %s to %s, and not to %s", e.Proc.Name, c.Key, sim.Describe(got), sim.Describe(want))
 	}
 }

@@ -145,7 +145,7 @@ func (o *Oracle) Answered(p *sim.Proc, a *serve.Answer) {
 	case a.Outcome == serve.Closed && q.Verb == serve.VerbClose:
 		q.checkClosed()
 	default:
-		q.wrong(law.Contract, "request %d (verb %d) gets the answer %+v", q.ID, q.Verb, *a)
+		q.wrong(law.Contract, "request %d (verb %d) gets the answer %s", q.ID, q.Verb, sim.Describe(a))
 	}
 }
 
@@ -155,7 +155,7 @@ func (q *request) checkTail(tail serve.Tail, least int) int {
 	st := q.stream(q.Stream)
 	n := st.Index(tail.Next)
 	if state := st.StateAfter(n); n < least || tail != (serve.Tail{Next: state.Next, Timestamp: state.Timestamp}) {
-		q.wrong(law.Acked, "stream %d is said to end at %+v; the model went from %+v to %+v", q.Stream, tail, st.StateAfter(least), st.Tail())
+		q.wrong(law.Acked, "stream %d is said to end at %s; the model went from %s to %s", q.Stream, sim.Describe(tail), sim.Describe(st.StateAfter(least)), sim.Describe(st.Tail()))
 	}
 	return n
 }
@@ -170,7 +170,7 @@ func (q *request) checkOpened(tail serve.Tail) {
 	case underWay == 0:
 		q.checkTail(tail, least)
 	case !st.IsDeleted() && (tail.Next < st.StateAfter(least).Next || tail.Next > st.Tail().Next+underWay):
-		q.wrong(law.Acked, "stream %d is opened at %d; the model went from %+v to %+v", q.Stream, tail.Next, st.StateAfter(least), st.Tail())
+		q.wrong(law.Acked, "stream %d is opened at %d; the model went from %s to %s", q.Stream, tail.Next, sim.Describe(st.StateAfter(least)), sim.Describe(st.Tail()))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/core/serve"
+	"nova/sim"
 )
 
 // Limits of requests.
@@ -66,7 +67,7 @@ func (c *Call) Created(spec serve.Spec, id uint64, why serve.Reason) {
 		ok = why == serve.Damaged && c.metDamage()
 	}
 	if !ok {
-		c.wrong(law.Contract, "a create gives stream %d (reason: %s), which does not fit %+v", id, why, spec)
+		c.wrong(law.Contract, "a create gives stream %d (reason: %s), which does not fit %s", id, why, sim.Describe(spec))
 	}
 }
 
@@ -105,7 +106,7 @@ func (c *Call) PolicySet(id uint64, spec serve.Spec, why serve.Reason) {
 		})
 	}
 	if !ok {
-		c.wrong(law.Contract, "the policy %d ms, %+v of stream %d is answered (reason: %s), which its descriptor never said", spec.MaxAge, spec.Timestamps, id, why)
+		c.wrong(law.Contract, "the policy %d ms, %s of stream %d is answered (reason: %s), which its descriptor never said", spec.MaxAge, sim.Describe(spec.Timestamps), id, why)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/guard"
 	"nova/core/keys"
+	"nova/sim"
 	"nova/sim/checks"
 )
 
@@ -117,7 +118,7 @@ func (t *trial) follow() {
 			continue
 		}
 		damage.Accepted = t.oneIn(2)
-		t.note(fmt.Sprintf("%+v is recorded", damage))
+		t.note(fmt.Sprintf("%s is recorded", sim.Describe(damage)))
 		t.put(key, damage.Encode())
 		switch {
 		case t.oneIn(4):
@@ -143,7 +144,7 @@ func (t *trial) follow() {
 	reported := slices.ContainsFunc(t.notes, func(n core.Note) bool { return n.Kind == core.NoteLost })
 	reported = reported || t.unheard && lost.Ranges != nil // Only a write that is known to have landed is counted.
 	if !slices.Equal(got, want) || reported != (lost.Ranges != nil) {
-		t.wrong(fmt.Sprintf("stream %d keeps the records %v, for %v; a loss is reported: %t", t.stream, got, want, reported))
+		t.wrong(fmt.Sprintf("stream %d keeps the records %v, for %v; a loss is reported: %t", t.stream, sim.Describe(got), sim.Describe(want), reported))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/protocol"
+	"nova/sim"
 	"nova/sim/checks"
 )
 
@@ -104,7 +105,7 @@ func (t *trial) shed() {
 
 	_, is := checks.StreamState(&t.world.Meta, t.stream)
 	if got := keptRecords(checks.PlacesOf(t.world, &t.env.Stores, t.stream)); is != watermark || !slices.Equal(got, want) {
-		t.wrong(fmt.Sprintf("stream %d keeps the records %v above %d, for %v", t.stream, got, is, want))
+		t.wrong(fmt.Sprintf("stream %d keeps the records %v above %d, for %v", t.stream, sim.Describe(got), is, sim.Describe(want)))
 	}
 	from, end := keys.RefRange(t.stream, 0)
 	for _, row := range checks.Rows(&t.world.Meta, from, end) {

@@ -7,6 +7,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/sim"
 	"nova/sim/checks"
 )
 
@@ -41,7 +42,7 @@ func (t *trial) policies() {
 	kept := keptRecords(checks.PlacesOf(t.world, &t.env.Stores, t.stream))
 	for _, r := range keptRecords(t.places) {
 		if r.End > watermark && !slices.Contains(kept, r) {
-			t.wrong(fmt.Sprintf("the %s duty has met damage at %s, and the records %v above the watermark %d are gone", queue, p.Key, r, watermark))
+			t.wrong(fmt.Sprintf("the %s duty has met damage at %s, and the records %v above the watermark %d are gone", queue, p.Key, sim.Describe(r), watermark))
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/sim"
 	"nova/sim/checks"
 )
 
@@ -61,14 +62,14 @@ func (t *trial) records() {
 		case v != core.Done && (v != core.Again || t.failed == nil):
 			why = "fails without cause"
 		case v == core.Done && check.Found.Encode() != want.Encode():
-			why = fmt.Sprintf("finds %+v, and not %+v", check.Found, want)
+			why = fmt.Sprintf("finds %s, and not %s", sim.Describe(check.Found), sim.Describe(want))
 		case after != wantRow || check.Recorded != (v == core.Done && after == want.Encode()):
 			why = fmt.Sprintf("leaves the row %q, for %q, and says that it is recorded: %t", after, wantRow, check.Recorded)
 		case before != "" && after == "" && !p.InSlot() && !t.hasReapCheck(p.Key):
 			why = "drops its row, and arms no reap-check"
 		}
 		if why != "" {
-			t.wrong(fmt.Sprintf("the check of %+v in %s %s", suspect, p.Key, why))
+			t.wrong(fmt.Sprintf("the check of %s in %s %s", sim.Describe(suspect), p.Key, why))
 		}
 	}
 }

@@ -45,7 +45,7 @@ func (all *Trials) repair(t *trial) {
 	}
 	r := &repair{trial: t, order: admin.RepairOrder{Stores: t.env.Stores.ByClass[core.Standard], DryRun: t.oneIn(6), Keep: t.oneIn(8)}}
 	r.order.Check = r.order.DryRun && !t.oneIn(3)
-	t.note(fmt.Sprintf("the order is %+v", r.order))
+	t.note("the order is " + sim.Describe(r.order))
 	t.sim.NoteInput(r.order)
 	r.misplaceSome()
 	t.before = r.judgeRequest
@@ -208,7 +208,7 @@ func (r *repair) again() {
 		}
 	}
 	if got := r.machine.Report; got.Found != found || got.Left > harmed || !r.order.DryRun && got.Moved+got.Watched+got.Left != found {
-		r.wrong(fmt.Sprintf("a repair of %d objects, %d of them harmed, reports %+v", found, harmed, got))
+		r.wrong(fmt.Sprintf("a repair of %d objects, %d of them harmed, reports %s", found, harmed, sim.Describe(got)))
 	}
 	if foretold := r.machine.Report.Left; r.order.Check {
 		r.order.DryRun, r.order.Check = false, false

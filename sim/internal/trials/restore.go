@@ -11,6 +11,7 @@ import (
 	"nova/core/keys"
 	"nova/core/protocol"
 	"nova/core/restore"
+	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/world"
 )
@@ -177,10 +178,10 @@ func (r *restoring) obstruct() {
 		fallthrough
 	default:
 		r.order.CheckOnly = r.oneIn(12)
-		r.note(fmt.Sprintf("the order is %+v", r.order))
+		r.note("the order is " + sim.Describe(r.order))
 		return
 	}
-	r.note(fmt.Sprintf("the order is %+v", r.order))
+	r.note("the order is " + sim.Describe(r.order))
 	r.least = r.env.Dials.RequestLife
 }
 
@@ -310,6 +311,6 @@ func (t *trial) lastBackup() {
 	var k backup.Keeper
 	t.finish(func(turn core.Turn) bool { return k.Once(turn, &t.env) })
 	if taken.Began > t.now+t.env.Dials.Skew || mustTake && taken.Began < now {
-		t.wrong(fmt.Sprintf("a server stops at %d with the backup %+v: %s", t.now, taken, k.Why))
+		t.wrong(fmt.Sprintf("a server stops at %d with the backup %s: %s", t.now, sim.Describe(taken), k.Why))
 	}
 }

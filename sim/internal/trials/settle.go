@@ -10,6 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/protocol"
+	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/world"
 )
@@ -105,7 +106,7 @@ func (s *settling) attempt(cut uint64) bool {
 	case v == core.Again:
 		return false
 	case head.Cut != cut || head.Checkpoint > waitsAt || m.Missing != (waitsAt < cut) || m.Missing != (v == core.Broken):
-		s.wrong(fmt.Sprintf("a settlement ends %s (%s) at %+v; it must cut at %d, and absorb up to %d", v, m.Why, head, cut, waitsAt))
+		s.wrong(fmt.Sprintf("a settlement ends %s (%s) at %s; it must cut at %d, and absorb up to %d", v, m.Why, sim.Describe(head), cut, waitsAt))
 	case v == core.Done:
 	case s.oneIn(3):
 		s.note(fmt.Sprintf("slot %d is back", waitsAt))

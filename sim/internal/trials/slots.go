@@ -22,7 +22,7 @@ func (t *trial) addChain() *protocol.Chain {
 	c := &protocol.Chain{Star: "trial", Epoch: 1 << 20}
 	stores := t.env.Stores.ByClass[class]
 	c.Const = format.ChainConst{Class: class, Pipeline: uint32(t.env.Dials.Pipeline), Stores: stores[:1+t.random.IntN(len(stores))]}
-	t.note(fmt.Sprintf("the chain is %+v", c.Const))
+	t.note("the chain is " + sim.Describe(c.Const))
 	t.put(keys.ChainConst(c.Star, c.Epoch), c.Const.Encode())
 	t.put(keys.ChainHead(c.Star, c.Epoch), format.ChainHead{State: format.ChainOpen}.Encode())
 	t.put(keys.Writer(t.stream), format.Writer{Star: c.Star, Epoch: c.Epoch}.Encode())
@@ -192,7 +192,7 @@ func (t *trial) overtake(c *protocol.Chain, end uint64) {
 				t.world.Bucket(store).Remove(keys.Slot(c.Star, c.Epoch, slot))
 			}
 		}
-		t.note(fmt.Sprintf("the head becomes %+v before %s", head, op))
+		t.note(fmt.Sprintf("the head becomes %s before %s", sim.Describe(head), op))
 		t.put(key, head.Encode())
 	}
 }

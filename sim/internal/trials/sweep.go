@@ -8,6 +8,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/restore"
+	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/world"
 )
@@ -49,7 +50,7 @@ func (t *trial) sweep() {
 	case kept != (harmed || !settled):
 		t.wrong(fmt.Sprintf("a sweep keeps %s: %t; other settled objects have its records: %t", o.key, kept, kept))
 	case kept != (err == nil) || restored.Swept >= o.key:
-		t.wrong(fmt.Sprintf("a sweep keeps %s: %t, and leaves the row %+v", o.key, kept, restored))
+		t.wrong(fmt.Sprintf("a sweep keeps %s: %t, and leaves the row %s", o.key, kept, sim.Describe(restored)))
 	case err != nil && slices.ContainsFunc(t.home().Uploads(), func(u *world.Upload) bool { return u.Key == o.key }):
 		t.wrong("a sweep ends, and leaves an upload to " + o.key)
 	case restored.Lossy && !harmed || !restored.Lossy && onlyCopy && settled:
