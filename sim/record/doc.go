@@ -19,7 +19,8 @@
 //     fault targets as at=, and the tour as tour=.
 //   - planted: the mutant under test, if any.
 //   - commit, go: the source and Go versions. The commit is the build's stamp or else the checkout's,
-//     with + if modified, or - outside a checkout.
+//     with + if modified, or - outside a checkout. A replay says that the build differs if either does, or if
+//     the run does.
 //   - sum: the run's fingerprint.
 //   - breach: the violation, if any, and its time.
 //   - dials, world: the cluster's settings; the stores' dialect.

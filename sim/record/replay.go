@@ -3,9 +3,9 @@ package record
 import (
 	"fmt"
 	"io"
-	"nova/sim"
-	"runtime"
 	"strings"
+
+	"nova/sim"
 )
 
 // Replayed is the result of a replay.
@@ -13,6 +13,8 @@ type Replayed struct {
 	Report    *Report
 	Identical bool // the run is the same to the byte
 	Same      bool // it breaks the law that the record breaks
+
+	madeBy build
 }
 
 // Replay runs a record again: from its tape, and if this gives another run by now, by identity.
@@ -25,7 +27,7 @@ func Replay(rec *Record, scene func(*sim.Sim), log io.Writer) *Replayed {
 // Watched is Replay with a watcher. While states is true, events have the states of processes.
 func Watched(rec *Record, scene func(*sim.Sim), log io.Writer, watch func(*sim.Event), states *bool) *Replayed {
 	same := func(r *Report) *Replayed {
-		x := &Replayed{Report: r, Identical: r.Sum == rec.Sum}
+		x := &Replayed{Report: r, Identical: r.Sum == rec.Sum, madeBy: build{rec.Commit, rec.Go}}
 		x.Same = r.Breach != nil && rec.Breach != nil && r.Breach.Law == rec.Breach.Law
 		return x
 	}
@@ -83,6 +85,9 @@ func (x *Replayed) Says() string {
 		}
 		b.WriteString("\n" + fit.String())
 	}
+	if difference := x.BuildDifference(); difference != "" {
+		b.WriteString("\n" + difference)
+	}
 	return b.String()
 }
 
@@ -102,7 +107,7 @@ func Run(c sim.Config) *Report {
 	}
 	x := &Report{Report: sim.Guarded(c)}
 	x.Record = rec.finish()
-	x.Record.Go, x.Record.Commit = runtime.Version(), sourceCommit()
+	x.Record.Stamp()
 	return x
 }
 

@@ -156,6 +156,7 @@ func (s *search) begin(rec *record.Record) bool {
 	s.reduction = reduction{pieces: firstPieces}
 	r := *rec
 	r.Tape, r.Lines = nil, slices.Clone(rec.Lines)
+	r.Stamp()
 	first := s.run(&r)
 	s.best, s.bestReport, s.verified, s.verifiedReport = &r, first, &r, first
 	if !isSameBreach(first, rec) {

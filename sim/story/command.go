@@ -60,18 +60,30 @@ func ShrinkRecord(ctx context.Context, out io.Writer, rec *record.Record, into s
 		options.Improved = func(r *record.Record) { _ = os.WriteFile(into, r.Encode(), 0o666) } // The last write reports an error.
 	}
 	small, _, runs, err := shrinkWith(rec, options)
+	if errors.Is(err, shrink.ErrHolds) && rec.Breach != nil {
+		if difference := record.Replay(rec, scene, nil).BuildDifference(); difference != "" {
+			return fmt.Errorf("%w; %s. Shrink the file with the build that has the bug", err, difference)
+		}
+	}
 	if err != nil {
 		return err
 	}
 	if err := os.WriteFile(into, small.Encode(), 0o666); err != nil {
 		return fmt.Errorf("write the replay file: %w", err)
 	}
-	if failures.Kind(small.Breach.String()) != failures.Kind(rec.Breach.String()) {
-		_, _ = fmt.Fprintf(out, "the shrunk replay file fails with another message, so check a fix with both files. The first one's message was: %s\n",
-			clip(ShortKey(rec.Breach.What), 600))
+	if _, err := fmt.Fprintf(out, "%s%s\n\n", Shrinkage(rec, small, runs), into); err != nil {
+		return err
 	}
-	fmt.Fprintf(out, "%d runs: from %s\n%s to %s\n%s\n\n", runs, shrink.SizeOf(rec), strings.Repeat(" ", len(fmt.Sprint(runs))+4), shrink.SizeOf(small), into)
 	return Print(out, small, scene)
+}
+
+// Shrinkage says how far a record has shrunk in so many runs, and warns if its message has changed.
+func Shrinkage(whole, small *record.Record, runs int) (text string) {
+	if failures.Kind(small.Breach.String()) != failures.Kind(whole.Breach.String()) {
+		text = fmt.Sprintf("the shrunk replay file fails with another message, so check a fix with both files. The first one's message was: %s\n",
+			clip(ShortKey(whole.Breach.What), 600))
+	}
+	return text + fmt.Sprintf("%d runs: from %s\n%s to %s\n", runs, shrink.SizeOf(whole), strings.Repeat(" ", len(fmt.Sprint(runs))+4), shrink.SizeOf(small))
 }
 
 // Print prints the story of a record.
