@@ -37,12 +37,18 @@ func regressed(t *testing.T) map[string]*record.Record {
 	return recs
 }
 
-// What was found once is not found again: every law holds to the end of the run. A
-// file half of which no longer fits says nothing any more, and is to be made anew.
+// filesWithMutants is how many files name a mutant, at least. A new file needs none, but no file may lose its own.
+const filesWithMutants = 35
+
+// What was found once is not found again: every law holds to the end of the run.
 //
 // Spec I9.
 func TestRegress(t *testing.T) {
+	withMutants := 0
 	for path, rec := range regressed(t) {
+		if rec.Planted != "" {
+			withMutants++
+		}
 		t.Run(strings.TrimSuffix(filepath.Base(path), record.Ext), func(t *testing.T) {
 			text, err := os.ReadFile(path)
 			if err != nil || !bytes.Equal(text, rec.Encode()) {
@@ -55,15 +61,17 @@ func TestRegress(t *testing.T) {
 			if x.Report.Breach != nil {
 				t.Errorf("%s", x.Says())
 			}
-			if f := x.Report.Fit; 2*len(f.Missing) > f.Lines {
-				t.Errorf("it has gone stale: %s", f)
+			if x.Report.Breach == nil && rec.IsStale(x.Report.Fit) {
+				t.Errorf("it has gone stale: %s", x.Report.Fit)
 			}
 		})
 	}
+	if withMutants < filesWithMutants {
+		t.Errorf("%d files name a mutant, want at least %d", withMutants, filesWithMutants)
+	}
 }
 
-// Each file names a bug that there is; where the bug is put into the source again,
-// the file breaks its law, and tells its story in a few lines.
+// If a file names a mutant, that exists. With the mutant, the file breaks its law, and tells its story in a few lines.
 //
 // Spec I9.
 func TestRegressPlanted(t *testing.T) {
@@ -84,6 +92,9 @@ func TestRegressPlanted(t *testing.T) {
 	}
 	laws := map[law.Law]bool{}
 	for path, rec := range recs {
+		if rec.Planted == "" {
+			continue
+		}
 		bug := slices.IndexFunc(bugs, func(p mutants.Planted) bool { return p.Name == rec.Planted })
 		if bug < 0 {
 			t.Errorf("%s: it names no planted bug: %q", path, rec.Planted)

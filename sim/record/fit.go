@@ -1,6 +1,9 @@
 package record
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Fit says how far a record still fits the code that replays it.
 type Fit struct {
@@ -23,6 +26,17 @@ func (f *Fit) Exact() bool { return f.Late == 0 && len(f.Missing) == 0 && f.New 
 // Unused reports whether a line is about an effect that was never sent, or is a request that could
 // not be made.
 func (f *Fit) Unused(l *Line) bool { return f.unused[l] }
+
+// IsStale reports whether so little of a record has fitted that it tests nothing any more: less than half. Without a
+// mutant only its requests count, because the fix of its bug may change any effect, and nothing can record it again.
+func (r *Record) IsStale(f *Fit) bool {
+	if r.Planted != "" {
+		return 2*len(f.Missing) > f.Lines
+	}
+	requests := slices.DeleteFunc(slices.Clone(r.Lines), func(l *Line) bool { return l.Do != DoAsk })
+	all := len(requests)
+	return 2*len(slices.DeleteFunc(requests, f.Unused)) < all
+}
 
 // String returns the fit in a few words, with the first lines that do not fit.
 func (f *Fit) String() string {
