@@ -6,6 +6,8 @@
 //	go test ./sim -seed 17 -v      makes one run, and prints what happened
 //	go test ./sim -seeds 0..1000   makes a thousand runs
 //
+// Both shrink their first failure, and print its story.
+//
 // # A run
 //
 // A run is a function of its seed. The seed gives the plan of faults, and a tape: the list of all
@@ -137,7 +139,7 @@
 //	request.go       what clients ask for, as data
 //	guard.go         the guard of production, as a second judge of the auditors
 //	laws.go, count.go, report.go       what comes of a run
-//	log.go           what happened, as text and as data
+//	log.go           what happened, as text and as data; describe.go: values in messages
 //
 // This package knows no star and no client of Nova. Around it:
 //

@@ -2,24 +2,32 @@ package sim_test
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"nova/core/law"
 	"nova/sim"
+	"nova/sim/clients"
+	"nova/sim/record"
+	"nova/sim/shrink"
+	"nova/sim/story"
 )
 
 // bugVariable gives the seeds of TestSeed a bug, in a process that a test of this file starts.
 const bugVariable = "NOVA_SIM_TEST_BUG"
 
 // plantTestBug replaces the scene if bugVariable is set. From seed 3 on, every seed then violates an invariant. Seed 2
-// never ends or overflows its stack, if the variable says so.
+// never ends or overflows its stack, if the variable says so. With "any slot", a whole cluster runs until it writes one.
 func plantTestBug(c *sim.Config) {
 	bug := os.Getenv(bugVariable)
 	if bug == "" {
@@ -28,6 +36,8 @@ func plantTestBug(c *sim.Config) {
 	debug.SetMaxStack(1 << 20)
 	c.Scene = func(s *sim.Sim) {
 		switch {
+		case bug == "any slot":
+			forbidSlots(s)
 		case s.Seed > 2 && bug == "many kinds":
 			s.BreakLaw(law.Acked, "a record is %s", strings.Repeat("very ", int(s.Seed))+"lost")
 		case s.Seed > 2:
@@ -41,6 +51,23 @@ func plantTestBug(c *sim.Config) {
 			}
 		}
 	}
+}
+
+// forbidSlots is Nova's scene with one more invariant, which its first slot violates.
+func forbidSlots(s *sim.Sim) {
+	clients.Nova(s)
+	var check func()
+	check = func() {
+		for _, b := range s.World.Buckets() {
+			for i := range b.Len() {
+				if key := b.Object(i).Key; strings.HasPrefix(key, "chain/") {
+					s.BreakLaw(law.Watched, "%s/%s exists", b.Name, key)
+				}
+			}
+		}
+		s.CallAfter(50, check)
+	}
+	check()
 }
 
 // withBug returns a process of this test binary that has a bug, and the folder for its records.
@@ -80,15 +107,19 @@ func countRecords(t *testing.T, dir string) int {
 	return len(files)
 }
 
-func TestARangeStopsAfterAFewViolationsAndKeepsOneRecordOfEachKind(t *testing.T) {
+func TestARangeStopsAfterAFewViolationsAndKeepsOneRecordOfEachKindAndOneShrunk(t *testing.T) {
 	var summaries []string
 	for _, processors := range []string{"1", "4"} {
 		cmd, records := withBug(t, "two kinds", "-seeds 0..1000 -no-backups")
 		cmd.Env = append(cmd.Env, "GOMAXPROCS="+processors)
 		out := failingOutput(t, cmd, "5 of 8 seeds violated an invariant.", "3 × like seed 3: invariant 3: record 3 is repeated", "2 × like seed 4: ",
 			"repeat it: go test ./sim -run TestSeed -seed 4 -v -no-backups\n", "shrink it: go run ./cmd/novasim shrink 4 --no-backups\n",
-			"Shrink it to its cause: go run ./cmd/novasim shrink "+records, "run --seeds 8..1000 --no-backups --all\n")
-		if n := countRecords(t, records); n != 2 || strings.Count(out, "Repeat it: ") != 2 {
+			"Shrink it to its cause: go run ./cmd/novasim shrink "+records, "run --seeds 8..1000 --no-backups --all\n",
+			"Shrinking seed 3, ", "cp "+records+"/law-3-seed-3-")
+		if n := strings.Count(out, " is violated at "); n != 1 {
+			t.Errorf("it tells %d stories:\n%s", n, out)
+		}
+		if n := countRecords(t, records); n != 2+1 || strings.Count(out, "Repeat it: ") != 2 {
 			t.Errorf("it leaves %d records, and prints:\n%s", n, out)
 		}
 		_, summary, _ := strings.Cut(out, "5 of 8 seeds")
@@ -99,10 +130,36 @@ func TestARangeStopsAfterAFewViolationsAndKeepsOneRecordOfEachKind(t *testing.T)
 	}
 }
 
+func TestAFailingSeedEndsInARegressionTest(t *testing.T) {
+	cmd, _ := withBug(t, "any slot", "-seed 7 -no-backups")
+	out := failingOutput(t, cmd, "Shrinking seed 7, for up to 4 million effects.\n", " runs: from ", "the story of chain/", "the bytes are stored")
+	advice := regexp.MustCompile(`cp (\S+) scenarios/regress/\n`).FindStringSubmatch(out)
+	if advice == nil {
+		t.Fatalf("it advises no command:\n%s", out)
+	}
+	rec, err := record.Read(advice[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if size := shrink.SizeOf(rec); size.Requests > 5 || rec.Tape != nil {
+		t.Errorf("the file is not shrunk: %s", size)
+	}
+	if x := record.Replay(rec, forbidSlots, nil); !x.Identical || !x.Same || strings.Contains(x.Says(), "the build differs") {
+		t.Errorf("with the bug: %s", x.Says())
+	}
+	if x := record.Replay(rec, clients.Nova, nil); x.Report.Breach != nil || !strings.Contains(x.Says(), "the build differs") {
+		t.Errorf("without the bug: %s", x.Says())
+	}
+	err = story.ShrinkRecord(t.Context(), io.Discard, rec, advice[1], time.Minute, clients.Nova)
+	if !errors.Is(err, shrink.ErrHolds) || !strings.Contains(err.Error(), "the build differs") {
+		t.Errorf("shrinking without the bug: %v", err)
+	}
+}
+
 func TestABugWithManyMessagesPrintsFewOfThem(t *testing.T) {
 	cmd, records := withBug(t, "many kinds", "-seeds 0..1000")
 	cmd.Env = append(cmd.Env, "GOMAXPROCS=16")
-	if out := failingOutput(t, cmd); countRecords(t, records) != mostViolations || strings.Count(out, "\n") > 50 {
+	if out := failingOutput(t, cmd); countRecords(t, records) != mostViolations+1 || strings.Count(out, "\n") > 50 {
 		t.Errorf("it leaves %d records, and prints:\n%s", countRecords(t, records), out)
 	}
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // The tests of this package run Nova's seeds through eachSeed or mustHold. These print a violation as soon as it is
-// found, and keep the output short if a mistake makes most seeds fail.
+// found, tell the story of the first, and keep the output short if a mistake makes most seeds fail.
 
 // mostViolations ends a range of seeds. It also bounds the kinds of violation that are printed and recorded.
 const mostViolations = 5
@@ -36,7 +36,8 @@ var (
 
 // findings are the violations that the tests of this process have found.
 type findings struct {
-	exist atomic.Bool
+	exist     atomic.Bool
+	explained sync.Once
 
 	mu      sync.Mutex // is held while a violation is printed and recorded; runs do not wait for it
 	kinds   map[string]bool
@@ -62,10 +63,29 @@ func (f *findings) announce(t testing.TB, run runner.Run) {
 	if err != nil {
 		t.Error(err)
 	}
-	if path != "" {
-		path = filepath.Join(*recordFlag, filepath.Base(path))
+	fmt.Print(runner.Novasim.Commands(run, fromRoot(path)))
+}
+
+// explain shrinks a run's violation and prints its story, if it is the first of the process. It does not hold mu, so
+// that Ctrl-C ends the process meanwhile.
+func (f *findings) explain(t testing.TB, run runner.Run) {
+	f.explained.Do(func() {
+		path, err := f.records.Explain(os.Stdout, run)
+		if err != nil {
+			t.Error(err)
+		}
+		if path != "" {
+			fmt.Println("\n" + runner.KeepCommand(fromRoot(path)))
+		}
+	})
+}
+
+// fromRoot returns the path of a record for a command that is typed in the module's root, or "" for none.
+func fromRoot(path string) string {
+	if path == "" {
+		return ""
 	}
-	fmt.Print(runner.Novasim.Commands(run, path))
+	return filepath.Join(*recordFlag, filepath.Base(path))
 }
 
 // nameSeedsOnSignal makes Ctrl-C name the seeds that are running, before it ends the process.
@@ -95,6 +115,7 @@ func mustHold(t *testing.T, c sim.Config) *sim.Report {
 	skipAfterViolation(t)
 	run := seedRunner.Run(c)
 	if found.announce(t, run); run.Report.Breach != nil {
+		found.explain(t, run)
 		t.Fatal("A run has violated an invariant, as printed above. The further tests of seeds are skipped.")
 	}
 	return run.Report
@@ -111,6 +132,7 @@ func eachSeed(t *testing.T, c sim.Config, seeds uint64, take func(*sim.Report)) 
 		result.Add(run)
 		take(run.Report)
 		if run.Report.Breach != nil {
+			found.explain(t, run)
 			violations = append(violations, run)
 		}
 		return len(violations) < mostViolations

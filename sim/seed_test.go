@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	seedFlag    = numberFlag("seed", "the seed to run; -v prints an overview of its run")
+	seedFlag    = numberFlag("seed", "the seed to run; a failure is shrunk and explained, and -v prints an overview of the run")
 	seedsFlag   = flag.String("seeds", "", "the seeds to run, as A..B: from A up to, not including, B")
 	runsFlag    = numberFlag("runs", "how many seeds to run, from -seed on (0: one, if -seed is given; else a few)")
 	effectsFlag = numberFlag("effects", "length of the fault phase, in effects; then clients stop, and only a few auditor crashes follow (0: the seed chooses)")
@@ -173,12 +173,8 @@ func TestSeedsRepeat(t *testing.T) {
 // printRun runs one seed. With -v it prints an overview, and with -lines the end of the log.
 func printRun(t *testing.T, c sim.Config) {
 	var log bytes.Buffer
-	var events []*sim.Event
 	var overview story.Overview
-	c.Log, c.Watch = &log, func(e *sim.Event) {
-		events = append(events, e)
-		overview.Watch(e)
-	}
+	c.Log, c.Watch = &log, overview.Watch
 	run := seedRunner.Run(c)
 	r := run.Report
 	if isFlagGiven("lines") {
@@ -196,8 +192,8 @@ func printRun(t *testing.T, c sim.Config) {
 	result := runner.Range{Config: c, From: c.Seed, To: c.Seed + 1}
 	result.Add(run)
 	if r.Breach != nil {
-		fmt.Print(story.Tell(events, r.Breach).Text(), "\n\n")
 		found.announce(t, run)
+		found.explain(t, run)
 		t.Errorf("Seed %d has violated an invariant, as printed above. This test repeats it: %s", c.Seed, r.Again())
 	}
 	if result.Missed() != nil {

@@ -78,30 +78,18 @@ func printStack() {
 	fmt.Fprintln(os.Stderr, line)
 }
 `
-	// shrinkFile charges each run of a shrink a fixed time for its effects, so that the result is the same on
-	// every machine.
+	// shrinkFile counts the budget of a shrink, so that the result is the same on every machine.
 	shrinkFile = "sim/story/planted.go"
 	shrinkText = `package story
 
 import (
-	"time"
-
-	"nova/sim"
 	"nova/sim/record"
 	"nova/sim/shrink"
 )
 
 func init() {
 	shrinkWith = func(rec *record.Record, o shrink.Options) (*record.Record, *record.Report, int, error) {
-		var now time.Time
-		scene, last := o.Scene, &sim.Sim{}
-		o.Now = func() time.Time { return now }
-		o.Scene = func(s *sim.Sim) {
-			now = now.Add(time.Millisecond + time.Duration(last.Count.Effects)*10*time.Microsecond)
-			last = s
-			scene(s)
-		}
-		return shrink.Shrink(rec, o)
+		return shrink.Shrink(rec, o.Counted())
 	}
 }
 `

@@ -25,10 +25,7 @@ func (r *Records) Write(run Run) (path string, err error) {
 	if r.Dir == "" {
 		return "", nil
 	}
-	c := run.Config
-	c.Watch, c.Input = nil, nil
-	rec := record.Run(c).Record
-	rec.Planted = r.Mutant
+	rec := r.record(run)
 	text, name := rec.Encode(), rec.Name()
 	if r.MostBytes > 0 && r.bytes+len(text) > r.MostBytes {
 		return "", nil
@@ -41,6 +38,19 @@ func (r *Records) Write(run Run) (path string, err error) {
 	if n := r.names[name]; n > 1 {
 		name = fmt.Sprint(strings.TrimSuffix(name, record.Ext), "-", n, record.Ext)
 	}
+	return r.writeFile(name, text)
+}
+
+// record repeats a run, and returns its record.
+func (r *Records) record(run Run) *record.Record {
+	c := run.Config
+	c.Watch, c.Input = nil, nil
+	rec := record.Run(c).Record
+	rec.Planted = r.Mutant
+	return rec
+}
+
+func (r *Records) writeFile(name string, text []byte) (path string, err error) {
 	if err := os.MkdirAll(r.Dir, 0o777); err != nil {
 		return "", fmt.Errorf("make the folder for replay files: %w", err)
 	}

@@ -20,14 +20,18 @@ const (
 	Novasim Program = "go run ./cmd/novasim"
 )
 
+func (run *Run) name() string {
+	if !FollowsFromFlags(&run.Config) {
+		return "a run with a test's own choices"
+	}
+	return fmt.Sprint("seed ", run.Config.Seed)
+}
+
 // Violation says which invariant a run has violated, and how.
 func Violation(run Run) string {
-	r, which := run.Report, fmt.Sprint("seed ", run.Config.Seed)
-	if !FollowsFromFlags(&run.Config) {
-		which = "a run with a test's own choices"
-	}
+	r := run.Report
 	return fmt.Sprintf("FAIL: %s violates %s after %s:\n  %s\n",
-		which, story.Invariant(r.Breach.Law), human.Count(r.Count.Effects, "effect"), story.ShortKey(r.Breach.What))
+		run.name(), story.Invariant(r.Breach.Law), human.Count(r.Count.Effects, "effect"), story.ShortKey(r.Breach.What))
 }
 
 // Commands returns the commands that repeat and shrink a violation. They name its record, or its seed if the path is empty.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"nova/core"
 	"nova/core/law"
@@ -151,5 +152,27 @@ func TestShrinkKeepsWhatIsLeft(t *testing.T) {
 	}
 	if len(kinds) < 2 {
 		t.Errorf("%d kinds of what is left", len(kinds))
+	}
+}
+
+func TestACountedBudgetEndsTheSearchAtTheSameRun(t *testing.T) {
+	const budget = 300
+	var plan faults.Plan
+	plan.Rate[faults.Dropped] = faults.Million / 10
+	var runs []*sim.Sim
+	scene := func(s *sim.Sim) {
+		runs = append(runs, s)
+		s.StartProcess(actor{})
+	}
+	rec := record.Run(sim.Config{Plan: &plan, Effects: 500, Instant: true, Scene: scene}).Record
+	countRuns := func(effects time.Duration) int {
+		runs = nil
+		if _, _, _, err := shrink.Shrink(rec, shrink.Options{Scene: scene, Budget: effects * shrink.EffectTime}.Counted()); err != nil {
+			t.Fatal(err)
+		}
+		return len(runs)
+	}
+	if few, again, all := countRuns(budget), countRuns(budget), countRuns(1000*budget); few != again || few >= all {
+		t.Errorf("a small budget gives %d runs and then %d, and a large one %d", few, again, all)
 	}
 }
