@@ -68,7 +68,8 @@ an overview instead, unless you add --log.
 Given a replay file, which "nova sim run" writes for a failing run, the command repeats that
 run and reports the result. With unchanged code the run is identical. Otherwise the command
 follows each saved choice that still matches an effect, and reports those that do not. An
-effect without a saved choice takes its default course.
+effect without a saved choice takes its default course. The command also says if the build
+differs from the one that wrote the file.
 
 A journal is a directory in which a real process has logged each turn of its machines: what a
 machine received, and which effects it asked for. nova star and nova auditor write one with
@@ -219,9 +220,9 @@ result as a replay file, and prints its story: the events that led to the failur
 Ctrl-C ends the search early. The file always holds the smallest failing run so far, even if a
 run kills the process.
 
-FILE is a replay file, or an incident file from "nova incident get". For an incident file, use
-the build that wrote it. The resulting replay file then fails until you fix the bug, and you can
-keep it as a test in scenarios/regress.`,
+FILE is a replay file, or an incident file from "nova incident get". Use the build that has the
+bug. With --output scenarios/regress/NAME.record the result is a regression test, which fails
+until you fix the bug.`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, given []string) error {
 			out, path := c.OutOrStdout(), given[0]
