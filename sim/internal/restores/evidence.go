@@ -1,6 +1,7 @@
 package restores
 
 import (
+	"math"
 	"slices"
 
 	"nova/core"
@@ -28,14 +29,21 @@ type evidence struct {
 
 func (c *Cluster) evidenceIn(w *world.World, lost *world.Object) *evidence {
 	newest := c.backups(w).Backups[0]
-	e := &evidence{buckets: w, lost: lost, newest: newest, backedUp: map[string]string{}, logged: map[string]backup.Change{}}
+	e := evidenceFrom(w, newest, keys.LogEnd(newest.Generation, math.MaxInt64))
+	e.lost = lost
 	e.star, e.epoch, e.slot, _ = keys.ParseSlot(lost.Key)
+	return e
+}
+
+// evidenceFrom reads a backup, and the log from there up to a key.
+func evidenceFrom(w *world.World, newest keys.Backup, logEnd string) *evidence {
+	e := &evidence{buckets: w, newest: newest, backedUp: map[string]string{}, logged: map[string]backup.Change{}}
 	for part := uint32(0); eachRow(w, newest.Part(part), func(row core.Row) { e.backedUp[row.Key] = row.Val }); {
 		part++
 	}
 	var history backup.History
 	for _, item := range listAll(w, keys.LogsPrefix) {
-		if history.Void(item.Key) || item.Key < keys.LogEnd(newest.Generation, newest.Rev) {
+		if history.Void(item.Key) || item.Key < keys.LogEnd(newest.Generation, newest.Rev) || item.Key > logEnd {
 			continue
 		}
 		eachRow(w, item.Key, func(row core.Row) {

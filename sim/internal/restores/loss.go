@@ -93,48 +93,6 @@ func changesIn(o *world.Object) (changes []backup.Change) {
 	return changes
 }
 
-// cut is the first slot that does not belong to a chain.
-type cut struct {
-	star        string
-	epoch, slot uint64
-}
-
-func (c cut) drops(s datedSlot) bool {
-	return s.chain == keys.ChainPrefix(c.star, c.epoch) && s.Key >= keys.Slot(c.star, c.epoch, c.slot)
-}
-
-// cutsIn returns the cuts that a log object holds.
-func cutsIn(o *world.Object) (cuts []cut) {
-	for _, change := range changesIn(o) {
-		star, epoch, part, _ := keys.ParseChain(change.Key) // Other rows have no part.
-		if head, err := format.DecodeChainHead(change.Val); part == keys.PartHead && err == nil && head.State != format.ChainOpen {
-			cuts = append(cuts, cut{star, epoch, head.Cut})
-		}
-	}
-	return cuts
-}
-
-// landStragglers puts a slot at each cut in a log object, unless the cut has dropped one, which is rare. The slot
-// stands for a write that lands after the purge of the fences, and continues a stream of the slot before it.
-func landStragglers(w *world.World, logObject *world.Object) {
-	for _, cut := range cutsIn(logObject) {
-		slots := datedSlots(w)
-		if slices.ContainsFunc(slots, cut.drops) {
-			continue
-		}
-		for _, s := range slots {
-			if s.Key != keys.Slot(cut.star, cut.epoch, cut.slot-1) || len(s.chunks) == 0 {
-				continue
-			}
-			const record = "x"
-			last := s.chunks[len(s.chunks)-1]
-			tail, _ := format.EncodeTail(format.SlotObject, 1, []format.Chunk{{Stream: last.Stream, First: last.End(), Count: 1, Len: 1,
-				CRC: format.CRC([]byte(record)), Oldest: last.Newest, Newest: last.Newest, FirstTimestamp: last.LastTimestamp, LastTimestamp: last.LastTimestamp}})
-			w.PutObject(s.store, keys.Slot(cut.star, cut.epoch, cut.slot), world.Literal(record+tail), s.Born)
-		}
-	}
-}
-
 // halfAbsorbed returns a slot to which the backup before a manifest has a ref, but which is not below that
 // backup's checkpoint. It returns nil if there is none.
 func (c *Cluster) halfAbsorbed(manifest *world.Change) *world.Object {
@@ -176,7 +134,7 @@ func (c *Cluster) tryLoss(manifest *world.Change, lost *world.Object, repeat boo
 		bucket.Remove(lost.Key)
 	}
 	c.announceStars(w, lost)
-	landStragglers(w, lost)
+	landStragglers(w, cutsIn(lost))
 	c.backdateSuccessors(w, lost)
 	left := c.evidenceIn(w.Clone(), lost)
 	if left.isAbsorbed() {

@@ -66,6 +66,7 @@ func (c *Cluster) tryPast(manifest *world.Change, b keys.Backup) {
 	order.Until, order.AcceptLoss = p.until, true // judgeLosses decides.
 	misdated := w.Clone()
 	c.logAgain(w)
+	again := w.Clone()
 	switch report, v := c.restoreAlone(w, order); {
 	case report.Why == restore.Outside && report.Backup.Began <= p.until: // The oldest backup was slow.
 	case v != core.Done || report.Damaged != nil:
@@ -80,6 +81,9 @@ func (c *Cluster) tryPast(manifest *world.Change, b keys.Backup) {
 			if why := p.wrong(&w.Meta, i, c.streams[i]); why != "" {
 				c.BreakLaw(law.Acked, "%s: stream %d %s", when, p.before[i].id, why)
 			}
+		}
+		if report.Backup.Generation == b.Generation { // In a generation that has ended, a later cut proves nothing.
+			c.tryStragglers(again, order, &report, when)
 		}
 	}
 }

@@ -92,6 +92,10 @@ func (c *Cluster) tryRestore(w *world.World, fromOlder bool, when string) {
 		order.NewCluster = row.Val // The backups came after the server had looked for them, and must win.
 	}
 	order.RevokeTokens = c.Count.Restores.Trials%3 == 1 // No other row may go with them. Host seeds judge the tokens.
+	var again *world.World
+	if c.Count.Restores.Trials%4 == 0 {
+		again = w.Clone()
+	}
 	switch report, v := c.restoreAlone(w, order); {
 	case v != core.Done:
 		c.BreakLaw(law.Acked, "%s fails while %s: %s %v", when, report.Phase, report.Why, report.Losses)
@@ -103,9 +107,13 @@ func (c *Cluster) tryRestore(w *world.World, fromOlder bool, when string) {
 		c.judgeChanges(w, when)
 		c.judge.JudgeCopy(w, when)
 		c.judgeAbsorbed(w, when)
+		if again != nil {
+			c.tryStragglers(again, order, &report, when)
+		}
 	}
 }
 
+// restoreAlone restores a world's metastore without faults, and judges the cuts of its chains.
 func (c *Cluster) restoreAlone(w *world.World, order *restore.Order) (restore.Report, core.Verdict) {
 	w.Meta = world.Meta{}
 	for _, bucket := range w.Buckets() {
@@ -114,6 +122,9 @@ func (c *Cluster) restoreAlone(w *world.World, order *restore.Order) (restore.Re
 	var r restore.Restore
 	c.NoteInput(*order)
 	v := c.runAlone(w, func(t core.Turn, e *core.Env) core.Verdict { return r.Step(t, e, order) })
+	if v == core.Done {
+		c.judgeCuts(w, order, r.Report.Backup)
+	}
 	return r.Report, v
 }
 
