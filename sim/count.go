@@ -304,10 +304,11 @@ const (
 	RequestAimed                     // a request is aimed at a passing state
 	FaultAimed                       // a second fault is
 	ReapUnderFaults                  // a reap deletes an object while clients make requests and faults are drawn
+	RoundAwaited                     // a teardown finds it too early for a round of rewrites, by an erasure delay that is not the default
 	situations
 )
 
-var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected", "request-aimed", "fault-aimed", "reap-under-faults"}
+var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected", "request-aimed", "fault-aimed", "reap-under-faults", "round-awaited"}
 
 func (x Situation) String() string {
 	if x < situations {

@@ -112,9 +112,11 @@ func (s *Sim) drawProductionDials() bool {
 // the flag allows, or one that a teardown must wait in several steps.
 func (s *Sim) drawErasureDelay() {
 	if d := &s.Dials; !likeProduction(s.choose) {
-		d.ErasureDelay = [8]core.Ms{d.GateRetry, 5 * plan.BetweenRounds(d) / 2}[s.choose("erasure delay", 8)]
+		d.ErasureDelay = [8]core.Ms{d.GateRetry, longErasureDelay(d)}[s.choose("erasure delay", 8)]
 	}
 }
+
+func longErasureDelay(d *core.Dials) core.Ms { return 5 * plan.BetweenRounds(d) / 2 }
 
 // Space returns how full the metastore is. The quota follows from the dials, which a record has,
 // in the proportion of production's defaults. Only the fault NoSpace refuses puts.

@@ -22,6 +22,8 @@ import (
 //   - dead stars: A star crashes and loses a slot, and its decommission comes before the settle duty.
 //   - late slots: Copies of slots land after their trim.
 //   - bursts: One rare request comes up to eight times at once.
+//   - busy chains: Besides such bursts, streams are deleted between the rounds of rewrites of their chain. So
+//     teardowns wait for the next round, mostly under an erasure delay that is not the default.
 //   - deletions: Settled streams are deleted early, so that their objects go while faults still strike.
 //   - backlogs: Short batches wait for a late age cap or a paused queue, so that rounds have work.
 //
@@ -40,6 +42,7 @@ const (
 	DeadStars      Theme = "dead-stars"      // an operator is the first to settle what a crashed star has left
 	LateSlots      Theme = "late-slots"      // copies of slots land after their trim
 	Bursts         Theme = "bursts"          // one rare request comes many times at once
+	BusyChains     Theme = "busy-chains"     // teardowns wait for rounds of rewrites
 	Deletions      Theme = "deletions"       // objects are reaped under faults, with cuts at the crash table
 	Backlogs       Theme = "backlogs"        // many batches of several chains wait for their rewrite
 )
@@ -65,6 +68,10 @@ func (s *Sim) drawTheme() {
 	if o.Theme == NoTheme && s.choose("backlogs", 2) == 0 {
 		o.Theme = Backlogs
 	}
+	hasBusyChains := o.Theme == Bursts && s.choose("busy chains", 2) == 0
+	if hasBusyChains && s.choose("shared waits", 4) > 0 { // The others keep their usual clients.
+		o.Theme = BusyChains
+	}
 	o.SecondFaults = o.SecondFaults || o.Theme != NoTheme
 	o.Trials = keepsBackups(s.choose) || s.choose("trials", 2) == 0
 	hasDamage := o.Theme == DamagedObjects || o.Theme == DamagedSlots
@@ -72,8 +79,12 @@ func (s *Sim) drawTheme() {
 	if settlesSoon {
 		d.Linger, d.AgeCap = [core.Classes]core.Ms{150, 150}, [core.Classes]core.Ms{400, 300}
 	}
-	if s.Effects == 0 && (settlesSoon || o.Theme == DeadStars || o.Theme == Backlogs) {
+	if s.Effects == 0 && (settlesSoon || o.Theme == DeadStars || o.Theme == Backlogs || o.Theme == BusyChains) {
 		s.Effects = themeEffects
+	}
+	if hasBusyChains { // Teardowns share rounds of rewrites.
+		d.AgeCap, d.SizeTrigger, d.SpreadSlots = [core.Classes]core.Ms{7000, 7000}, 6000, 1
+		d.Linger, d.StagedBytes = [core.Classes]core.Ms{2000, 2000}, 20_000
 	}
 	switch o.Theme {
 	case DamagedObjects:
@@ -92,10 +103,11 @@ func (s *Sim) drawTheme() {
 		o.LongFooters = s.choose("long footers", 2) == 0
 		d.AgeCap, d.SizeTrigger = [core.Classes]core.Ms{7000, 7000}, 6000
 		d.AbsorbEvery, d.SettleBatch, d.Pipeline = 1200, max(d.SettleBatch, 8), min(d.Pipeline, 2)
-	case Bursts:
-		if s.choose("busy chains", 2) == 0 { // Teardowns share rounds of rewrites.
-			d.AgeCap, d.SizeTrigger, d.SpreadSlots = [core.Classes]core.Ms{7000, 7000}, 6000, 1
-			d.Linger, d.StagedBytes = [core.Classes]core.Ms{2000, 2000}, 20_000
+	case BusyChains:
+		d.PollEvery = min(d.PollEvery, 300) // A teardown begins before a short delay is over.
+		d.ErasureDelay = [...]core.Ms{d.GateRetry, 2 * d.GateRetry, 3 * d.GateRetry, 0, longErasureDelay(d)}[s.choose("busy erasure delay", 5)]
+		if d.ErasureDelay == 0 { // The age cap ends the wait before the default delay does.
+			d.AgeCap = d.Linger
 		}
 	case Backlogs:
 		d.SettleBatch, d.ScanPage, d.SizeTrigger, d.SpreadSlots = 1, 1, 64, 24
@@ -104,7 +116,7 @@ func (s *Sim) drawTheme() {
 			d.SettleBatch, d.ScanPage, d.SizeTrigger = 2, 2, 300
 			d.AgeCap, d.StagedBytes = [core.Classes]core.Ms{3000, 2000}, 4000
 		}
-	case Deletions, NoTheme:
+	case Bursts, Deletions, NoTheme:
 	}
 }
 

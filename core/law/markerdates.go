@@ -83,8 +83,7 @@ func (j *Judge) datesOf(sent core.Ms, due, before *keys.Due) (dates dateRange, k
 			dates = exactly(0)
 		case due.Final == before.Final:
 			dates = exactly(d.GateRetry)
-			// It may wait for a round of rewrites, but not beyond the age cap.
-			dates.latest = sent + max(d.GateRetry, min(plan.BetweenRounds(d), max(d.AgeCap[core.Standard], d.AgeCap[core.Express])))
+			dates.latest = max(dates.latest, j.endOfWaitForRound(sent, due.Stream))
 		default:
 			dates = exactly(d.Quiesce)
 		}
@@ -112,6 +111,17 @@ func (j *Judge) datesOf(sent core.Ms, due, before *keys.Due) (dates dateRange, k
 		dates = dateRange{min(dates.earliest, sent), max(dates.latest, sent+d.Quiesce)}
 	}
 	return dates, true
+}
+
+// endOfWaitForRound is until when a teardown may sleep while it waits for a round of rewrites. The erasure
+// delay and the age cap both count from the deletion, and no single sleep exceeds plan.BetweenRounds.
+func (j *Judge) endOfWaitForRound(sent core.Ms, stream uint64) core.Ms {
+	d, deleted := j.dials, sent
+	if s := j.streams[stream]; s != nil && s.desc.ok() && s.desc.v.Deleted {
+		deleted = min(sent, s.desc.v.DeletedAt)
+	}
+	wait := min(plan.ErasureDelay(d), max(d.AgeCap[core.Standard], d.AgeCap[core.Express]))
+	return min(deleted+wait, sent+plan.BetweenRounds(d))
 }
 
 // predecessor is the marker of the same thing that the transaction deleted, or nil. PutBack

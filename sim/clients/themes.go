@@ -52,6 +52,9 @@ func (w *Workload) fitProfile(s *sim.Sim) {
 		w.profile, w.hasBasin, w.deletesMuch, w.mishapEvery = lasting, false, false, 0
 	case sim.Deletions:
 		w.profile, w.hasBasin = lasting, false
+	case sim.BusyChains:
+		lasting.streams = 8
+		w.profile = lasting
 	case sim.ChangingStores:
 		w.mishapEvery = 0 // A retired store may have had the last intact replica.
 	default:
@@ -93,7 +96,9 @@ func (w *Workload) askByTheme(s *sim.Sim) bool {
 	case theme == sim.Backlogs && t.Chance(1, 512):
 		s.CountRequest(sim.AskPause)
 		w.pause(s, &sim.Request{Kind: sim.AskPause.String(), Part: int(keys.Denorm), HoldFor: 2 * s.Dials.ReadGrace})
-	case theme == sim.Bursts && t.Chance(1, 32):
+	case theme == sim.BusyChains && t.Chance(3, 4): // Requests trickle, so that each round of rewrites soon ends.
+		w.deleteBetweenRounds(s)
+	case (theme == sim.Bursts || theme == sim.BusyChains) && t.Chance(1, 32):
 		requests := []func(*sim.Sim){w.findEnd, w.findEnd, w.create, w.open, w.trim, w.delete, w.policy, w.readAsServer, w.appendInVain, w.appendInVain}
 		request := requests[t.Choose(len(requests))]
 		for range t.Between(2, 8) {
@@ -103,6 +108,22 @@ func (w *Workload) askByTheme(s *sim.Sim) bool {
 		return false
 	}
 	return true
+}
+
+// deleteBetweenRounds at times deletes a stream with records in slots, unless a batch is ripe. Its teardown must then
+// choose between waiting and beginning a round of rewrites.
+func (w *Workload) deleteBetweenRounds(s *sim.Sim) {
+	isRipe := func(row core.Row) bool {
+		m, err := format.DecodeBatchMarker(row.Val)
+		return err == nil && m.Ready <= s.Now()
+	}
+	if !s.Tape().Chance(1, 4) || slices.ContainsFunc(rowsUnder(s, "due/denorm"), isRipe) {
+		return
+	}
+	st := w.anyStream(s)
+	if places := checks.PlacesOf(s.World, &s.Stores, st.id); places != nil && places[len(places)-1].InSlot() {
+		w.deleteStream(s, st)
+	}
 }
 
 // appendInVain sends an append whose condition fails, rather to a stream that is deleted. At times the

@@ -12,6 +12,7 @@
 //   - Chains run side by side, share the cache, and end their pass at the job deadline (rewrites.go).
 //   - One stream's trigger has no quiet stream looked up (rewrites.go).
 //   - The markers of costly backlogs, of ended chains and of dead stars are brought forward (forward.go).
+//   - A teardown begins a round of rewrites once the erasure delay is over, and no sooner (rounds.go).
 //
 // A pass is judged unless it meets a fault itself, or the registered auditors or the pauses change. So all
 // passes are judged once faults have ended, and many before. What is due follows from the metastore's rows and
@@ -79,6 +80,8 @@ type finding struct {
 func Observe(s *sim.Sim, of *checks.Judge) {
 	j := &judge{Sim: s, loops: map[loopID]*loop{}, registrations: map[string]int64{}}
 	of.Observe(checks.Observer{Sent: j.effectSent, Replied: j.effectReplied, Changed: j.worldChanged})
+	r := &rounds{Sim: s, oldest: map[jobID]batchMarker{}}
+	of.Observe(checks.Observer{Sent: r.sent, Replied: r.replied})
 }
 
 // worldChanged forgets all loops if shards may have moved, or a pause begins or ends.
