@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/core/keys"
 	"nova/core/law"
 	"nova/faults"
 	"nova/faults/boundaries"
@@ -146,9 +147,9 @@ func TestExcusesNameTests(t *testing.T) {
 
 // Many runs together fail if something without an excuse was not reached, and say what.
 //
-// Spec I3: Runs end with what they reached. From 100 runs with the default options on, or with `--cover`,
-// they fail where a law was never evaluated, a fault never struck or a duty never worked; what they need not reach is listed
-// with reasons
+// Spec I3: Runs end with what they reached. With `--cover` they fail where a law was never evaluated, a fault never
+// struck or a duty never worked; what they need not reach is listed with reasons. From 100 runs with the default
+// options on, they also fail without it, unless few seeds reach what is missing
 func TestCoverageFails(t *testing.T) {
 	plan := faults.Plan{}
 	var few coverage.Reached
@@ -206,6 +207,38 @@ func TestCoverageFails(t *testing.T) {
 	whole.Sum.Duties[3], whole.Sum.LawChecks[law.Reader] = 1, 0
 	if text, ok := end(&whole, false); ok || !strings.Contains(text, "uncovered: invariant 4 reader\n") {
 		t.Errorf("a law was never evaluated, %v:\n%s", ok, text)
+	}
+}
+
+// New seeds often miss what few seeds reach, so only --cover demands that.
+func TestOnlyCoverDemandsWhatFewSeedsReach(t *testing.T) {
+	usual := sim.Count{Runs: 150}
+	for _, counts := range [][]int64{usual.LawChecks[:], usual.Faults[:], usual.Duties[:]} {
+		for i := range counts {
+			counts[i] = 1
+		}
+	}
+	usual.Duties[keys.GC], usual.Faults[faults.Ahead], usual.Faults[faults.CutUpload] = 0, 0, 0
+	restores := sim.Count{Runs: 150, Restores: sim.RestoreCount{
+		Runs: 150, Restored: 1, WithOldProcesses: 1, Trials: 1, Accepted: 1, Refused: 1, Outrun: 1, Slow: 1, OneBucket: 1,
+	}}
+	for sum, rare := range map[*sim.Count][]string{
+		&usual:    {"duty gc", "fault ahead", "fault cut-upload", "situation round-awaited"},
+		&restores: {"acknowledgement during a quick restore", "restore to a time after a clock was ahead", "overlap of chains"},
+	} {
+		reached := coverage.Reached{Sum: *sum}
+		if gaps := reached.Gaps(false); len(gaps) > 0 {
+			t.Errorf("a range fails for %q", gaps)
+		}
+		for _, what := range rare {
+			if !slices.Contains(reached.Gaps(true), what) {
+				t.Errorf("--cover does not demand %q", what)
+			}
+		}
+	}
+	restores.Restores.Refused = 0
+	if gaps := (&coverage.Reached{Sum: restores}).Gaps(false); !slices.Equal(gaps, []string{"refused snapshot"}) {
+		t.Errorf("a range without a refused snapshot fails for %q", gaps)
 	}
 }
 

@@ -57,8 +57,7 @@ func (c *Reached) missesPoint() bool {
 	return slices.ContainsFunc(points, func(u UncutSide) bool { return c.Sum.CrashPoints[u.Point].Passed == 0 })
 }
 
-// RunsForEveryLaw is after how many runs every law must have been evaluated, every kind of fault
-// must have struck, and every duty must have had work.
+// RunsForEveryLaw is after how many runs NeverWorked must list nothing.
 const RunsForEveryLaw = 100
 
 // End writes what was reached, and reports whether it is enough. If whole is true, everything
@@ -111,16 +110,18 @@ func (c *Reached) Gaps(whole bool) (left []string) {
 	return left
 }
 
-// NeverWorked lists the laws that were never evaluated, the faults that never struck, and the
-// duties that never worked.
-func NeverWorked(c *sim.Count) (out []string) {
-	if c.Restores.Runs > 0 {
-		return neverRestored(c)
-	}
-	for _, what := range c.Missing() {
-		if kind, _, _ := strings.Cut(what, " "); kind == "invariant" || kind == "fault" || kind == "duty" {
-			out = append(out, what)
-		}
-	}
-	return out
+// seldom lists what fewer than one seed in five reaches, so that only --cover demands it. RunsForEveryLaw
+// new seeds miss anything else less than once in a billion ranges.
+var seldom = []string{
+	"duty gc", "fault " + faults.Ahead.String(), "fault " + faults.CutUpload.String(), lateAcknowledgement, clockAhead, overlap,
+}
+
+// NeverWorked lists the laws that were never evaluated, the faults that never struck, and the duties that
+// never worked, or the kinds of restore that runs with restores have not made. It leaves out what is seldom.
+func NeverWorked(c *sim.Count) []string {
+	return slices.DeleteFunc(neverCounted(c), func(what string) bool {
+		kind, _, _ := strings.Cut(what, " ")
+		isDemanded := c.Restores.Runs > 0 || kind == "invariant" || kind == "fault" || kind == "duty"
+		return !isDemanded || slices.Contains(seldom, what)
+	})
 }

@@ -28,12 +28,19 @@ func otherRuns(c *sim.Count) string {
 	return "with --restores"
 }
 
+// What few runs with restores reach.
+const (
+	lateAcknowledgement = "acknowledgement during a quick restore"
+	clockAhead          = "restore to a time after a clock was ahead"
+	overlap             = "overlap of chains"
+)
+
 // neverRestored lists what runs with restores are for, and these have not done.
 func neverRestored(c *sim.Count) (out []string) {
 	r := &c.Restores
 	names := [...]string{"restore", "restore beside old processes", "trial restore", "accepted snapshot", "refused snapshot",
-		"quick restore beside old processes", "acknowledgement during a quick restore", "quick restore that waits in full",
-		"restore with one bucket", "restore to a time after a clock was ahead", "overlap of chains"}
+		"quick restore beside old processes", lateAcknowledgement, "quick restore that waits in full",
+		"restore with one bucket", clockAhead, overlap}
 	for i, n := range [...]int64{r.Restored, r.WithOldProcesses, r.Trials, r.Accepted, r.Refused, r.Outrun, r.LateAcks, r.Slow, r.OneBucket, r.ClockAhead, r.Overlaps} {
 		if n == 0 {
 			out = append(out, names[i])

@@ -40,14 +40,16 @@ at which a crash is most dangerous, and how many seeds crashed a process at each
 The command exits with 1 if:
   - a seed violates an invariant;
   - you gave a target with --at or --plan, and no seed injected the fault there;
-  - 100 seeds or more ran without --plan, --at or --effects, and together they never checked
-    some invariant, injected some kind of fault, or ran some duty.
+  - 100 seeds or more ran without --plan, --at, --effects, --instant or --no-backups, and together
+    they missed an invariant, a kind of fault, a duty or a kind of restore that at least one seed
+    in five reaches. That does not happen by chance.
 
---cover also demands a crash at every crash point, which is a place where the code sends an
-effect. If seeds passed a crash point but none crashed there, the command repeats such a run
-and injects the crash. It exits with 1 if anything remains untested that has no exemption in
-sim/coverage. With 1,000 seeds or more, it first tries up to 3,000 further seeds to reach the
-crash points that none has passed, and 3% of the seeds must crash at each row of the crash table.`,
+--cover also demands what is rarer, and a crash at every crash point, which is a place where the
+code sends an effect. If seeds passed a crash point but none crashed there, the command repeats
+such a run and injects the crash. It exits with 1 if anything remains untested that has no
+exemption in sim/coverage. With 1,000 seeds or more, it first tries up to 3,000 further seeds to
+reach the crash points that none has passed, and 3% of the seeds must crash at each row of the
+crash table.`,
 		Args: cli.Args(cobra.NoArgs),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			from, to, err := parseSeeds(seeds)
@@ -226,7 +228,8 @@ func (o *simRun) conclude(ctx context.Context, out io.Writer, result *rangeResul
 
 // gaps returns what the runs must reach, and have not. Runs that an option restricts are judged only with --cover.
 func (o *simRun) gaps(cfg *sim.Config, r *rangeResult) []string {
-	if restricted := cfg.Plan != nil || cfg.Effects != 0 || cfg.At != (faults.Aim{}); restricted && !o.cover {
+	restricted := cfg.Plan != nil || cfg.Effects != 0 || cfg.At != (faults.Aim{}) || cfg.Instant || cfg.NoBackups
+	if restricted && !o.cover {
 		return nil
 	}
 	return r.reached.Gaps(o.cover)

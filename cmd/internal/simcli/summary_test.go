@@ -10,6 +10,7 @@ import (
 	"nova/faults"
 	"nova/internal/testkit/tier"
 	"nova/sim"
+	"nova/sim/coverage"
 	"nova/sim/runner"
 )
 
@@ -70,6 +71,19 @@ func TestTooFewSeedsFailToCover(t *testing.T) {
 	got := (&simRun{cover: true}).summary(&rangeResult{Range: runner.Range{To: 10}, gaps: []string{"duty reap"}})
 	if !strings.HasPrefix(got, "FAIL: ") || !strings.Contains(got, "duty reap") || !strings.HasSuffix(got, ": nova sim run --seeds 0..1000 --cover\n") {
 		t.Error(got)
+	}
+}
+
+func TestARestrictedRangeMustReachNothing(t *testing.T) {
+	var result rangeResult
+	result.reached.Sum.Runs = coverage.RunsForEveryLaw
+	if new(simRun).gaps(&sim.Config{}, &result) == nil {
+		t.Error("a range with the default options may reach nothing")
+	}
+	for _, c := range []sim.Config{{Instant: true}, {NoBackups: true}, {Effects: 50}, {Plan: &faults.Plan{}}, {At: faults.Aim{Row: 1}}} {
+		if gaps := new(simRun).gaps(&c, &result); gaps != nil {
+			t.Errorf("a range with%s fails for %q", runner.Flags(&c), gaps)
+		}
 	}
 }
 
