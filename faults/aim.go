@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"nova/core"
 	"nova/faults/boundaries"
 )
 
@@ -36,6 +37,12 @@ type Aim struct {
 // mistake shows only if the process stands still there, if the effect is under way for
 // long, or if the clock is wrong there and right again a moment later.
 var Aimable = [...]Kind{Pause, Slow, Late, LostReply, Refusal, Jump, DamagedRow}
+
+// IsWithHost reports whether an operation is between a process and its host, and not with a store
+// or the metastore. Only a cut or a pause can strike such an operation.
+func IsWithHost(op core.Kind) bool {
+	return op == core.KWait || op == core.KTake || op == core.KGive || op == core.KStage
+}
 
 // everyWord begins the kind of an aim that strikes each time.
 const everyWord = "every-"

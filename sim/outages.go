@@ -18,7 +18,7 @@ const outageRenewals = 3
 // heldOutage returns the outage that begins as a duty works on a marker, or None. The options name
 // the duty for each kind of outage that the plan has.
 func (s *Sim) heldOutage(e *Effect) faults.Kind {
-	if e.Path.Len() < 2 || isWithHost(&e.Op) {
+	if e.Path.Len() < 2 || faults.IsWithHost(e.Op.Kind) {
 		return faults.None
 	}
 	for i, k := range heldOutages {

@@ -33,6 +33,7 @@ func TestTheFuzzCommand(t *testing.T) {
 		{"--parallel 0", 2, "at least 1"},
 		{"--budget 0", 2, "must be positive"},
 		{"--dir=", 2, "give a directory"},
+		{"--changed-since no-such-commit", 2, "read the folder core of commit no-such-commit"},
 		{"--host-binary missing", 2, "make hunt builds"},
 	} {
 		var out bytes.Buffer

@@ -36,6 +36,7 @@ const (
 // run is a seed of the core's simulator, of the whole program, or of a batch of a component's cases.
 type run struct {
 	Seed      uint64
+	At        string          `json:",omitzero"` // the target of a seed of the core
 	Host      bool            `json:",omitzero"` // it needs the seeded runtime
 	Component components.Test `json:",omitzero"`
 }
@@ -55,10 +56,18 @@ func (r run) String() string {
 	if r.Host {
 		return fmt.Sprint("host seed ", r.Seed)
 	}
-	if hasRestores(r.Seed) { // Without the flag, the seed gives another run.
-		return fmt.Sprint("seed ", r.Seed, " --restores")
+	return fmt.Sprint("seed ", r.Seed, r.flags())
+}
+
+// flags returns the flags without which a seed of the core gives another run. A blank precedes each.
+func (r run) flags() (flags string) {
+	if hasRestores(r.Seed) {
+		flags = " --restores"
 	}
-	return fmt.Sprint("seed ", r.Seed)
+	if r.At != "" {
+		flags += " --at " + r.At
+	}
+	return flags
 }
 
 // tally counts runs.
@@ -205,22 +214,24 @@ func unlessMissing(err error) error {
 	return err
 }
 
-// begin takes the next seed.
-func (d *directory) begin(host bool) run {
-	next := &d.NextSeed
-	if host {
-		next = &d.NextHostSeed
-	}
-	r := run{Seed: *next, Host: host}
-	*next++
-	d.Unfinished = append(d.Unfinished, r)
-	return r
+// beginSeed takes the next seed of the core.
+func (d *directory) beginSeed(target string) run {
+	d.NextSeed++
+	return d.begin(run{Seed: d.NextSeed - 1, At: target})
+}
+
+func (d *directory) beginHostSeed() run {
+	d.NextHostSeed++
+	return d.begin(run{Seed: d.NextHostSeed - 1, Host: true})
 }
 
 // beginComponent takes a batch of the next test in turn. It is numbered like the host seed that has just begun.
 func (d *directory) beginComponent(tests []components.Test) run {
 	seed := d.NextHostSeed - 1
-	r := run{Seed: seed, Host: true, Component: tests[seed%uint64(len(tests))]}
+	return d.begin(run{Seed: seed, Host: true, Component: tests[seed%uint64(len(tests))]})
+}
+
+func (d *directory) begin(r run) run {
 	d.Unfinished = append(d.Unfinished, r)
 	return r
 }

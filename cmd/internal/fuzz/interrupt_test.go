@@ -75,7 +75,7 @@ func TestAnInterruptedSearchKeepsWhatItHasShrunk(t *testing.T) {
 
 func TestAnInterruptedWorkerAnswersWithItsShortestRecord(t *testing.T) {
 	scene := sceneWith("busy")
-	long := runSeed(1, scene)
+	long := runSeed(1, "", scene)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	runs := 0

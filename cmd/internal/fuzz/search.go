@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -29,6 +30,7 @@ type Options struct {
 	First    *uint64       // the first seed of a new directory; nil: a random one
 	Parallel int
 	Shrink   Budget // for each failure
+	Targets  Targets
 
 	Worker   []string            // the command line of a process that calls Serve
 	Host     string              // the seeded test binary of scenarios/host, with those of components beside it; "": neither run
@@ -53,7 +55,7 @@ type search struct {
 	build string // of the workers
 	host  *host  // nil: no host seeds run
 
-	mu          sync.Mutex // guards the rest
+	mu          sync.Mutex // guards Targets and the rest
 	dir         *directory
 	resumed     []run      // unfinished runs of an earlier invocation, and batches that are next
 	stale       []*failure // of another build, and not yet tried again
@@ -85,6 +87,9 @@ func Search(ctx context.Context, o Options, out io.Writer) (failures int, err er
 	}
 	defer func() { err = errors.Join(err, s.dir.close()) }()
 	s.printf("searching from seed %d in %s, %d at a time; Ctrl-C stops", s.dir.NextSeed, o.Quote(o.Dir), o.Parallel)
+	if o.Targets.since != "" {
+		s.printf("%s", &o.Targets)
+	}
 
 	// Old failures go first, or a new one could be taken for a duplicate of one that is then dropped.
 	s.stale = filter(s.dir.Failures, func(f *failure) bool { return s.canRun(f.run) && f.Build != s.buildFor(f.run) })
@@ -96,10 +101,10 @@ func Search(ctx context.Context, o Options, out io.Writer) (failures int, err er
 	if err = cmp.Or(err, s.dir.save()); err != nil {
 		return 0, err
 	}
-	if err := s.dir.write(summaryFile, []byte(s.summary(mostFailures))); err != nil {
+	if err := s.dir.write(summaryFile, []byte(s.summary(mostFailures, math.MaxInt))); err != nil {
 		return 0, err
 	}
-	_, err = io.WriteString(out, s.summary(failuresPerScreen))
+	_, err = io.WriteString(out, s.summary(failuresPerScreen, stepsPerScreen))
 	return len(s.dir.Failures), err
 }
 
@@ -175,13 +180,16 @@ func (s *search) nextTask() task {
 	}
 	s.started++
 	var r run
-	if len(s.resumed) > 0 {
+	switch {
+	case len(s.resumed) > 0:
 		r = pop(&s.resumed)
-	} else {
-		r = s.dir.begin(s.host != nil && s.started%(seedsPerHostSeed+1) == 0)
-		if r.Host && len(s.host.components) > 0 {
+	case s.host != nil && s.started%(seedsPerHostSeed+1) == 0:
+		r = s.dir.beginHostSeed()
+		if len(s.host.components) > 0 {
 			s.resumed = append(s.resumed, s.dir.beginComponent(s.host.components))
 		}
+	default:
+		r = s.dir.beginSeed(s.Targets.take(s.dir.NextSeed))
 	}
 	return func(ctx context.Context, w *worker) error { return s.try(ctx, w, r) }
 }
@@ -190,7 +198,7 @@ func (s *search) execute(ctx context.Context, w *worker, r run) (got outcome, er
 	if r.Host {
 		got, err = s.host.run(ctx, r)
 	} else {
-		got, err = w.do(ctx, job{Seed: r.Seed})
+		got, err = w.do(ctx, job{Seed: r.Seed, At: r.At})
 	}
 	if err != nil && ctx.Err() != nil {
 		s.mu.Lock()
@@ -211,6 +219,7 @@ func (s *search) try(ctx context.Context, w *worker, r run) error {
 	s.dir.finish(r)
 	s.finished.add(r)
 	s.tested.Add(got.Tested)
+	s.Targets.note(r.At, got.ReachedTarget)
 	s.printProgress()
 	if got.failed() {
 		f := &failure{run: r, Build: s.buildFor(r), Count: 1}

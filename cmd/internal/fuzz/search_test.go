@@ -186,8 +186,8 @@ func TestASearchRepeatsWhatAKillLeftUnfinished(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	killed.begin(false)
-	killed.finish(killed.begin(false))
+	killed.beginSeed("")
+	killed.finish(killed.beginSeed(""))
 	if _, err := Search(t.Context(), o, io.Discard); err == nil || !strings.Contains(err.Error(), "another search is running") {
 		t.Errorf("a second search in the directory: %v", err)
 	}
@@ -275,12 +275,12 @@ func TestTheDirectoryIsBounded(t *testing.T) {
 	}
 	defer func() { _ = d.close() }()
 	for seed := range mostFailures + 3 {
-		if _, err := d.keep(&failure{run: d.begin(false), Count: 1}, outcome{What: strings.Repeat("x", seed+1)}); err != nil {
+		if _, err := d.keep(&failure{run: d.beginSeed(""), Count: 1}, outcome{What: strings.Repeat("x", seed+1)}); err != nil {
 			t.Fatal(err)
 		}
 		if seed == mostFailures+1 {
 			s := search{Options: Options{Quote: filepath.Base}, dir: d}
-			screen := s.summary(failuresPerScreen)
+			screen := s.summary(failuresPerScreen, stepsPerScreen)
 			if strings.Count(screen, "\n") > 24 || !strings.Contains(screen, "lists all 50.") || !strings.Contains(screen, "2 more seeds were not kept") {
 				t.Errorf("the summary is:\n%s", screen)
 			}
@@ -303,7 +303,7 @@ func TestAShorterRunReplacesARecordThatDidNotShrink(t *testing.T) {
 	}
 	defer func() { _ = d.close() }()
 	for seed, size := range []int{100, 10, 90, 40} { // Seed 1 ends while the record of seed 0 is being shrunk.
-		if _, err := d.keep(&failure{run: d.begin(false), Count: 1}, outcome{What: "lost", Record: make([]byte, size)}); err != nil {
+		if _, err := d.keep(&failure{run: d.beginSeed(""), Count: 1}, outcome{What: "lost", Record: make([]byte, size)}); err != nil {
 			t.Fatal(err)
 		}
 		if seed == 1 {

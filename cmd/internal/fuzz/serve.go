@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"nova/core/law"
+	"nova/faults"
 	"nova/internal/failures"
 	"nova/sim"
 	"nova/sim/record"
@@ -30,6 +31,7 @@ type Budget struct {
 // job asks a worker to run a seed, to replay a record, or to shrink one.
 type job struct {
 	Seed   uint64
+	At     string  // the seed's target, or ""
 	Record []byte  // nil: run the seed
 	Shrink *Budget // nil: only replay the record
 }
@@ -41,9 +43,10 @@ type outcome struct {
 	Output  string // of that process
 	Command string // that repeats the failed case of a component
 
-	Tested      story.Totals // by a seed of the core's simulator
-	OutOfTime   bool         // shrinking has ended for lack of time
-	Interrupted bool         // a signal has ended it
+	Tested        story.Totals // by a seed of the core's simulator
+	ReachedTarget bool         // that seed has injected a fault at its target
+	OutOfTime     bool         // shrinking has ended for lack of time
+	Interrupted   bool         // a signal has ended it
 }
 
 func (o *outcome) failed() bool { return o.What != "" }
@@ -91,7 +94,7 @@ func watchHeap() {
 func (j *job) do(scene func(*sim.Sim)) outcome {
 	switch {
 	case j.Record == nil:
-		return runSeed(j.Seed, scene)
+		return runSeed(j.Seed, j.At, scene)
 	case j.Shrink == nil:
 		return replay(j.Record, scene)
 	}
@@ -100,10 +103,11 @@ func (j *job) do(scene func(*sim.Sim)) outcome {
 	return shrinkRecord(ctx, j.Record, *j.Shrink, scene)
 }
 
-func runSeed(seed uint64, scene func(*sim.Sim)) outcome {
-	c := sim.Config{Seed: seed, Restores: hasRestores(seed), Scene: scene, Cover: true}
+func runSeed(seed uint64, target string, scene func(*sim.Sim)) outcome {
+	at, _ := faults.ParseAim(target) // A seed of an earlier build runs without its target if that step is gone.
+	c := sim.Config{Seed: seed, At: at, Restores: hasRestores(seed), Scene: scene, Cover: true}
 	r := sim.Guarded(c)
-	got := outcome{Tested: story.TotalsOf(r)}
+	got := outcome{Tested: story.TotalsOf(r), ReachedTarget: r.AtTarget > 0}
 	if r.Breach != nil {
 		got.What, got.Record = r.Breach.String(), record.Run(c).Record.Encode()
 	}

@@ -8,11 +8,12 @@ import (
 	"nova/sim/story"
 )
 
-// failuresPerScreen keeps a summary within about 24 lines.
-const failuresPerScreen = 6
+// These keep a summary within about 24 lines.
+const failuresPerScreen, stepsPerScreen = 6, 12
 
 // summary gives the verdict, and what this invocation has tested or the command that repeats each of the first failures.
-func (s *search) summary(most int) string {
+// It lists so many failures, and so many steps, at most.
+func (s *search) summary(most, steps int) string {
 	var b strings.Builder
 	d := s.dir
 	verdict := "PASS: no failure."
@@ -27,6 +28,7 @@ func (s *search) summary(most int) string {
 	if len(d.Failures) == 0 && s.finished.Seeds > 0 {
 		b.WriteString("\n" + s.tested.Text())
 	}
+	b.WriteString(s.Targets.report(steps))
 	for _, f := range d.Failures[:min(most, len(d.Failures))] {
 		fmt.Fprintf(&b, "\n%s\n  %s\n", shorten(f.What), s.howToRepeat(f))
 	}
@@ -50,7 +52,7 @@ func (s *search) summary(most int) string {
 
 func (s *search) howToRepeat(f *failure) string {
 	file, note := s.Quote(s.dir.pathOf(f.file())), human.Count(f.Count, "seed")
-	if f.HasRecord && hasRestores(f.Seed) { // The record may be gone when somebody reads this.
+	if f.HasRecord && f.flags() != "" { // The record may be gone when somebody reads this.
 		note += fmt.Sprint(", found by ", f.run)
 	}
 	switch {
@@ -68,10 +70,8 @@ func (s *search) howToRepeat(f *failure) string {
 		return fmt.Sprintf("%s  # %s; output in %s", f.Command, note, file)
 	case f.Host:
 		return fmt.Sprintf("make host SEED=%d  # %s; output in %s", f.Seed, note, file)
-	case hasRestores(f.Seed):
-		return fmt.Sprintf("%s replay %d --restores  # %s; output in %s", s.Program, f.Seed, note, file)
 	}
-	return fmt.Sprintf("%s replay %d  # %s; output in %s", s.Program, f.Seed, note, file)
+	return fmt.Sprintf("%s replay %d%s  # %s; output in %s", s.Program, f.Seed, f.flags(), note, file)
 }
 
 // shorten makes a message one line of a terminal, or two.

@@ -3,6 +3,7 @@ package simcli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"runtime"
 	"strings"
@@ -23,6 +24,7 @@ func newSimFuzz(standalone bool) *cobra.Command {
 		o.Program = string(runner.Novasim)
 	}
 	var first uint64
+	var since string
 	var isWorker bool
 	c := &cobra.Command{
 		Use:   "fuzz [--for 8h] [--dir DIR]",
@@ -35,6 +37,10 @@ It keeps one shrunk replay file of each distinct failure in the directory, and 5
 failures count as the same if their messages differ only in numbers and names. A run that kills
 its process or never ends is a failure too, of which the command keeps the output instead. To
 dismiss a failure, delete its file.
+
+With --changed-since, every second seed also injects crashes or failures at a step of the
+machines that differ from that commit, first at the steps that you have edited. The command then
+says which steps it has reached. Run it in the source tree from which it was built.
 
 After you have changed the program, the command first tries each old failure again: its replay
 file, and then its seed. If both pass, it moves the file to the folder "gone".
@@ -55,6 +61,11 @@ At the end it prints the command that repeats each failure, and exits with 1 if 
 			if err != nil {
 				return err
 			}
+			if since != "" {
+				if o.Targets, err = fuzz.TargetsSince(ctx, ".", since); err != nil {
+					return fmt.Errorf("--changed-since: %w", err)
+				}
+			}
 			o.Worker = append(strings.Fields(c.CommandPath()), "--as-worker")
 			o.Worker[0], o.Progress = self, c.ErrOrStderr()
 			failures, err := fuzz.Search(ctx, o, c.OutOrStdout())
@@ -72,6 +83,7 @@ At the end it prints the command that repeats each failure, and exits with 1 if 
 	f.Uint64Var(&first, "first", 0, "the seed with which a new directory begins (default: a random one)")
 	f.DurationVar(&o.Shrink.Time, "budget", time.Minute, "time limit for shrinking one replay file")
 	f.StringVar(&o.Host, "host-binary", "", "also run seeds of the whole program, with the test binary that make hunt builds")
+	f.StringVar(&since, "changed-since", "", "aim every second seed at the machines that differ from this git commit, such as HEAD")
 	f.BoolVar(&isWorker, "as-worker", false, "run the jobs of a search")
 	f.Lookup("as-worker").Hidden = true
 	return c

@@ -1,7 +1,7 @@
 // Package source makes the list of crash points of the text of the core: for each step
 // of each machine, which kinds of operation are sent there, by the machine itself or by
 // what it calls. It type-checks the core for that, which takes a second or two: programs
-// read the list that was made.
+// read the list that was made. Compare says which machines differ between two trees.
 package source
 
 import (
@@ -39,19 +39,32 @@ var ErrSource = errors.New("crash points of the source")
 //   - an operation whose kind the text does not say;
 //   - Await, or a function that sends what its caller passes, kept as a value.
 func Read(tree fs.FS) (boundaries.List, error) {
+	c, err := check(tree)
+	if err != nil {
+		return boundaries.List{}, err
+	}
+	return c.boundaries()
+}
+
+// check type-checks the packages below core.
+func check(tree fs.FS) (*text, error) {
 	c := &text{tree: tree, set: token.NewFileSet(), packages: map[string]*types.Package{}, decls: map[*types.Func]*ast.FuncDecl{},
 		info: types.Info{Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}, Types: map[ast.Expr]types.TypeAndValue{}}}
 	folders, err := fs.Glob(tree, "core/*")
 	if err != nil {
-		return boundaries.List{}, fmt.Errorf("%w: %w", ErrSource, err)
+		return nil, fmt.Errorf("%w: %w", ErrSource, err)
 	}
 	for _, f := range folders {
 		if files, _ := fs.Glob(tree, f+"/*.go"); len(files) > 0 {
 			if _, err := c.Import(module + f); err != nil {
-				return boundaries.List{}, fmt.Errorf("%w: %w", ErrSource, err)
+				return nil, fmt.Errorf("%w: %w", ErrSource, err)
 			}
 		}
 	}
+	return c, nil
+}
+
+func (c *text) boundaries() (boundaries.List, error) {
 	s := newSends(c)
 	s.find()
 	list := s.list()
@@ -78,7 +91,8 @@ type text struct {
 	packages map[string]*types.Package
 	info     types.Info
 	decls    map[*types.Func]*ast.FuncDecl
-	funcs    []*types.Func // in the order of the source
+	funcs    []*types.Func    // in the order of the source
+	values   []*ast.ValueSpec // the constants and variables of the packages
 }
 
 // Import type-checks a package of the module; the standard library is the compiler's.
@@ -119,6 +133,11 @@ func (c *text) Import(name string) (*types.Package, error) {
 			if d, ok := d.(*ast.FuncDecl); ok && d.Body != nil {
 				fn := c.info.Defs[d.Name].(*types.Func)
 				c.decls[fn], c.funcs = d, append(c.funcs, fn)
+			}
+			if d, ok := d.(*ast.GenDecl); ok && (d.Tok == token.CONST || d.Tok == token.VAR) {
+				for _, spec := range d.Specs {
+					c.values = append(c.values, spec.(*ast.ValueSpec))
+				}
 			}
 		}
 	}
