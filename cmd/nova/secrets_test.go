@@ -45,7 +45,10 @@ func TestANewClusterTakesNoTokensInTheClearUnasked(t *testing.T) {
 	t.Setenv("NOVA_TOKEN", tokenIn(t, tokens, asAdministrator))
 	certtest.Write(t, cert, certtest.Life)
 	line := func(verb, dir string, flags ...string) []string {
-		return append([]string{verb, "--data", dir, "--tokens", tokens, "--log-level=info", "--listen=:0"}, flags...)
+		if !slices.Contains(flags, "--listen=http://:0") {
+			flags = append(flags, "--listen=:0")
+		}
+		return append([]string{verb, "--data", dir, "--tokens", tokens, "--log-level=info"}, flags...)
 	}
 	refused := func(args []string) {
 		t.Helper()
@@ -76,7 +79,7 @@ func TestANewClusterTakesNoTokensInTheClearUnasked(t *testing.T) {
 	stores := emptyStores(t)
 	takesOver := []string{"--take-over", "--bucket=nova-standard", "--s3", stores[slices.Index(stores, "--s3")+1]}
 	refused(line("serve", t.TempDir(), takesOver...))
-	serves(append(line("serve", t.TempDir(), takesOver...), "--listen=http://:0"), "http://")
+	serves(line("serve", t.TempDir(), append(takesOver, "--listen=http://:0")...), "http://")
 	serves(line("serve", t.TempDir(), takesOver...), "http://") // Its directory is empty, and its cluster exists.
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/testkit/memory"
 	"nova/prod/api"
 )
 
@@ -12,7 +13,7 @@ func TestAWrongAddressSaysWhereToGo(t *testing.T) {
 	get := func(path, accept string) *httptest.ResponseRecorder {
 		answer, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
 		r.Header.Set("Accept", accept)
-		api.New(api.Config{}).ServeHTTP(answer, r)
+		api.New(api.Config{Service: memory.New(basin)}).ServeHTTP(answer, r)
 		return answer
 	}
 	for path, want := range map[string]string{

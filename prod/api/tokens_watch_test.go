@@ -27,7 +27,9 @@ func TestARevocationCountsWithoutRequests(t *testing.T) {
 		defer stop()
 		reports := make(chan error, 10)
 		go tokens.Watch(ctx, func(err error) { reports <- err })
-		_ = <-reports
+		if err := <-reports; err != nil {
+			t.Fatal(err)
+		}
 		change := func(lines ...string) error {
 			f.write(lines...)
 			time.Sleep(time.Second)

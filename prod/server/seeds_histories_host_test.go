@@ -282,7 +282,7 @@ func (p *process) serve(m *modelMetastore, b *modelBucket, server Config) error 
 		}
 		p.dead.Store(killed)
 		cancel()
-		_ = <-ended
+		<-ended                 //nolint:errcheck // The history judges the stores.
 		time.Sleep(time.Second) // Its last requests land.
 	}
 	return nil

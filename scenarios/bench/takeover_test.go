@@ -67,7 +67,7 @@ func measureTakeovers(b *testing.B, f *fleet.Fleet, server *fleet.Process, progr
 		case <-time.After(*takeoverLoad):
 		}
 		end()
-		_ = <-failed
+		<-failed //nolint:errcheck // The load fails, since its server has ended.
 		check(b, os.RemoveAll(dir))
 		began := time.Now()
 		check(b, server.Start(program))

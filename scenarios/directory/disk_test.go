@@ -45,15 +45,7 @@ func (r *rig) cutPower() {
 // A cut just after the last answer finds a missing sync, which under load the next one would hide.
 func TestPowerCuts(t *testing.T) {
 	tier.Soak(t)
-	t.Run("Pebble", func(t *testing.T) { cutPowerTenTimes(t, newDisk(t, 1536, 50_000)) })
-	t.Run("etcd", func(t *testing.T) {
-		r := newDisk(t, 1536, 50_000)
-		r.chooseEtcd(onDisk)
-		cutPowerTenTimes(t, r)
-	})
-}
-
-func cutPowerTenTimes(t *testing.T, r *rig) {
+	r := newDisk(t, 1536, 50_000)
 	server := r.start(r.server(onDisk, localDials))
 	load := r.NewLoad(r.client(server), loadStreams)
 	for cut := range 10 {
@@ -92,20 +84,15 @@ func TestAFullDiskRecovers(t *testing.T) {
 	for name, c := range map[string]struct {
 		inodes, recordBytes int
 		expires, byAnother  bool
-		onEtcd              bool
 	}{
 		"bytes, by deletion":        {inodes: 50_000, recordBytes: 1_000_000},
 		"bytes, by expiry":          {inodes: 50_000, recordBytes: 1_000_000, expires: true},
 		"inodes, by deletion":       {inodes: 4200, recordBytes: 1},
 		"bytes of another program":  {inodes: 50_000, recordBytes: 1_000_000, byAnother: true},
 		"inodes of another program": {inodes: 4200, byAnother: true},
-		"on etcd":                   {inodes: 50_000, recordBytes: 1_000_000, byAnother: true, onEtcd: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newDisk(t, 1000, c.inodes)
-			if c.onEtcd {
-				r.chooseEtcd(onDisk)
-			}
 			server := r.start(r.server(onDisk, localDials))
 			load := r.NewLoad(r.client(server), loadStreams)
 			r.offer(load, 20)()

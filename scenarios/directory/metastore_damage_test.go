@@ -74,13 +74,13 @@ func TestADamagedMetastoreEndsTheServerWithTheRemedy(t *testing.T) {
 
 func TestAnOldDirectoryWithoutItsLogIsRestored(t *testing.T) {
 	tier.Processes(t)
-	r := newRig(t)
-	r.chooseEtcd("data")
+	r := newConverting(t, false)
 	server := r.start(r.server("data", localDials))
 	load := r.NewLoad(r.client(server), loadStreams)
 	r.offer(load, 20)()
 	server.Stop()
 	must(t, os.RemoveAll(r.path("data/etcd/member/wal")))
+	r.nova = r.current
 	r.refused(r.server("data", localDials, "--restore"), "wal is damaged")
 	must(t, os.Rename(r.path("data/etcd"), r.path("damaged")))
 	r.readBack(load, r.start(r.server("data", localDials, "--restore")))

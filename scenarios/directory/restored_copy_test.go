@@ -54,7 +54,7 @@ func TestARestoredCopyUndoesNoRevocationUnasked(t *testing.T) {
 		return tool(t, "find", o.path("copy/objects/local"), "-type", "f", "-exec", "cksum", "{}", "+")
 	}
 	before := objects()
-	o.refused(o.server("copy", localDials, "--restore"), "It has 1 issued token, and cannot know which were revoked since: give --issued-tokens keep or")
+	o.refused(o.server("copy", localDials, "--restore"), "It has 1 issued token, and cannot know which were revoked since: choose --issued-tokens keep or")
 	o.refused(o.server("copy", localDials, "--restore", "--issued-tokens=drop"), "give keep or revoke")
 	if objects() != before {
 		t.Error("a refusal has changed the copy")

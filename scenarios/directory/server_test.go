@@ -61,12 +61,6 @@ func (r *rig) server(dir string, flags ...string) *fleet.Process {
 	return r.OnDirectory(fmt.Sprint("serve-", rand.Uint32()), r.path(dir), flags...)
 }
 
-// chooseEtcd prepares a new directory for a server without a bucket, which then runs etcd.
-func (r *rig) chooseEtcd(dir string) {
-	r.ChooseEtcd(r.path(dir))
-	must(r.t, os.MkdirAll(r.path(dir+"/objects/local"), 0o700))
-}
-
 func (r *rig) start(p *fleet.Process) *fleet.Process {
 	r.t.Helper()
 	must(r.t, p.Start(r.nova))

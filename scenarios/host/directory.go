@@ -31,7 +31,7 @@ type directory struct {
 	process *memfs.Process // of the server
 	owner   atomic.Pointer[dir.Owner]
 	syncs   chan heldSync // takes one only while a fault waits for it
-	failed  chan error    // the owner has asked the process to end
+	failed  chan struct{} // the owner has asked the process to end
 }
 
 // heldSync is a sync that waits for its result.
@@ -114,9 +114,9 @@ func (d *directory) beforeCall(kind memfs.Call, _ string) error {
 // own opens the directory for the server's next process. Only a full disk may keep it from that.
 func (d *directory) own() {
 	for {
-		failed := make(chan error, 1)
+		failed := make(chan struct{}, 1)
 		d.process, d.failed = d.disk.Start(d.beforeCall), failed
-		owner, err := dir.Own(context.Background(), dir.Config{Dir: objectsDir, FS: d.process, Log: d.log, OnFailure: func(err error) { failed <- err }})
+		owner, err := dir.Own(context.Background(), dir.Config{Dir: objectsDir, FS: d.process, Log: d.log, OnFailure: func(error) { failed <- struct{}{} }})
 		if err == nil {
 			d.owner.Store(owner)
 			return
@@ -171,7 +171,7 @@ func (d *directory) failSync(held heldSync) {
 		return
 	}
 	select {
-	case _ = <-d.failed:
+	case <-d.failed:
 	case <-time.After(time.Second):
 		d.s.blame("the sync of a folder has failed, and the server goes on")
 	}

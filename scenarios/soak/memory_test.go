@@ -12,7 +12,7 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// The smallest server with etcd inside gets its share of the manual's streams, and more appends than it has
+// The smallest server gets its share of the manual's streams, and more appends than it has
 // memory for. The run goes by counts, so a slow machine only takes longer.
 func TestAServerStaysWithinItsMemory(t *testing.T) {
 	tier.Soak(t)
@@ -20,7 +20,6 @@ func TestAServerStaysWithinItsMemory(t *testing.T) {
 	count, nova := flagOr("streams", *streams, 40_000), novabin.Current(t)
 	f := fleet.Start(t, nova, fleet.Config{Buckets: []string{"memory"}})
 	dir := t.TempDir()
-	f.ChooseEtcd(dir)
 	server := f.Server("serve", "--data", dir, "--bucket", "memory", "--memory-mib", "512")
 	if err := server.Start(nova); err != nil {
 		t.Fatal(err)

@@ -72,25 +72,6 @@ func (s *served) awaitAppends(load *fleet.Load) {
 
 const raiseQuota = "start with a larger --etcd-quota-mib"
 
-func TestServeRecoversFromTheSpaceAlarm(t *testing.T) {
-	tier.Processes(t)
-	s := newServed(t, "--etcd-quota-mib=16")
-	s.ChooseEtcd(s.dir)
-	s.must(s.server.Start(s.nova))
-	load, rows := s.load(), s.fillers()
-	if err := rows.fill(); !strings.Contains(err.Error(), "database space exceeded") {
-		t.Fatal(err)
-	}
-	await(t, "the console has the remedy", func() bool {
-		_ = rows.fill() // A defragmentation may have made room.
-		return strings.Contains(s.server.Page("/console/status"), raiseQuota)
-	})
-	rows.remove()
-	s.awaitAppends(load)
-	s.must(load.ReadBack(4))
-	s.awaitStatus("HEALTHY")
-}
-
 // Pebble has no alarm, and its rows may exceed the quota.
 func TestServeRefusesAppendsAtItsQuota(t *testing.T) {
 	tier.Processes(t)
@@ -118,34 +99,28 @@ func TestServeRefusesAppendsAtItsQuota(t *testing.T) {
 // A supervisor starts the server again and again, so it comes back as soon as the disk has room.
 func TestServeOnAFullDisk(t *testing.T) {
 	tier.Soak(t)
-	for metastore, says := range map[string]string{"Pebble": "make room on that disk, and start again", "etcd": "no space left on device"} {
-		t.Run(metastore, func(t *testing.T) {
-			s := newServed(t)
-			s.mountSmallDisk()
-			if metastore == "etcd" {
-				s.ChooseEtcd(s.dir)
-			}
-			s.must(s.server.Start(s.nova))
-			load := s.load()
-			stop := load.Offer(100)
-			t.Log(s.fillers().fill())
-			if log := s.server.AwaitFailure(); !strings.Contains(log, says) {
-				t.Errorf("the log does not say %q:\n%s", says, log)
-			}
-			if err := exec.Command("cp", "/dev/zero", filepath.Join(s.dir, "other")).Run(); err == nil {
-				t.Fatal("another program has not filled the rest")
-			}
-			for range 3 {
-				s.refused(says)
-			}
-			s.must(exec.Command("mount", "-o", "remount,size=1g", s.dir).Run())
-			s.must(s.server.Start(s.nova))
-			s.fillers().remove()
-			stop()
-			s.must(load.ReadBack(4))
-			s.operate("every invariant holds", "verify")
-		})
+	const says = "make room on that disk, and start again"
+	s := newServed(t)
+	s.mountSmallDisk()
+	s.must(s.server.Start(s.nova))
+	load := s.load()
+	stop := load.Offer(100)
+	t.Log(s.fillers().fill())
+	if log := s.server.AwaitFailure(); !strings.Contains(log, says) {
+		t.Errorf("the log does not say %q:\n%s", says, log)
 	}
+	if err := exec.Command("cp", "/dev/zero", filepath.Join(s.dir, "other")).Run(); err == nil {
+		t.Fatal("another program has not filled the rest")
+	}
+	for range 3 {
+		s.refused(says)
+	}
+	s.must(exec.Command("mount", "-o", "remount,size=1g", s.dir).Run())
+	s.must(s.server.Start(s.nova))
+	s.fillers().remove()
+	stop()
+	s.must(load.ReadBack(4))
+	s.operate("every invariant holds", "verify")
 }
 
 func (s *served) mountSmallDisk() {

@@ -37,15 +37,7 @@ const unattendedQuotaMiB = 16
 
 func TestServeNeedsNoRestart(t *testing.T) {
 	tier.Soak(t)
-	t.Run("Pebble", func(t *testing.T) { serveNeedsNoRestart(t, newServed(t)) })
-	t.Run("etcd", func(t *testing.T) {
-		s := newServed(t)
-		s.ChooseEtcd(s.dir)
-		serveNeedsNoRestart(t, s)
-	})
-}
-
-func serveNeedsNoRestart(t *testing.T, s *served) {
+	s := newServed(t)
 	u := &unattended{served: s, files: t.TempDir(), trusted: x509.NewCertPool()}
 	u.start()
 	stop := u.load.Offer(50)
