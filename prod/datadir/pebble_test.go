@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,9 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"nova/internal/testkit/memfs"
+	"nova/internal/testkit/pebblefs"
 )
 
 // The paths in etcd's folder. One that ends with a slash is a folder.
@@ -116,5 +120,46 @@ func TestOnlyAFailureOfUnknownCauseAdvisesARestore(t *testing.T) {
 	}
 	if text := PebbleDamaged("d", errors.New("a checksum")).Error(); !strings.Contains(text, "move d/etcd away and start with --restore") {
 		t.Error(text)
+	}
+}
+
+// Once a first start has marked its directory, every power cut leaves the mark and the rows. Before that, a power
+// cut at any call leaves a directory that is new, or one whose store opens.
+func TestAFirstStartSurvivesAPowerCutAtEachCall(t *testing.T) {
+	const dir = "/data"
+	for cutAt, finished := 0, false; !finished; cutAt++ {
+		for seed := range uint64(8) {
+			disk, calls, isMarking := memfs.New(1<<30), 0, false
+			start := func() vfs.FS {
+				return pebblefs.FS{On: disk.Start(func(memfs.Call, string) error {
+					if isMarking {
+						calls++
+					}
+					if isMarking && calls > cutAt {
+						return syscall.ESRCH
+					}
+					return nil
+				})}
+			}
+			in := start()
+			must(t, errors.Join(in.MkdirAll(dir, 0o700), syncFolders(in, dir, "/"), in.MkdirAll(PebbleDir(dir), 0o700)))
+			config := pebbleIn(in, dir)
+			config.Create = true
+			storedRows(t, config)
+			isMarking = true
+			finished = MarkPebble(in, dir) == nil
+			isMarking = false
+			disk.Cut(rand.New(rand.NewPCG(seed, uint64(cutAt))))
+
+			in = start()
+			engine, err := EngineOf(in, dir)
+			must(t, err)
+			if engine == WithEtcd || (finished && engine != WithPebble) {
+				t.Fatalf("after a power cut at call %d, the engine is %d", cutAt, engine)
+			}
+			if engine == WithPebble {
+				storedRows(t, pebbleIn(in, dir))
+			}
+		}
 	}
 }

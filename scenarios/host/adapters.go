@@ -63,14 +63,18 @@ func (f faultsOf) MetaTrip(key string, op *core.Op) memstores.Trip {
 	if op == nil {
 		return f.net.at(f.p, toLease, key).metaWay()
 	}
-	at := f.net.at(f.p, toReadRows, key)
-	if op.Kind == core.KTxn {
-		at.hop = toWriteRows
-	}
+	at := f.net.at(f.p, hopOf(op), key)
 	way := at.metaWay()
 	at.aim(kindOf(op), &way)
 	f.p.meddle(nil, &way)
 	return way
+}
+
+func hopOf(op *core.Op) hop {
+	if op.Kind == core.KTxn {
+		return toWriteRows
+	}
+	return toReadRows
 }
 
 func (f faultsOf) Abandoned(key string, within time.Duration) {
@@ -109,7 +113,7 @@ type database struct {
 }
 
 func (s *stores) database(net *network, p *process, a *metaAddress) *database {
-	return &database{&memstores.Database{Model: s.Model, Endpoint: endpoint{s, net, p, a}, Faults: faultsOf{net, p}, Pending: &net.landing, Named: s.named}, s, net, p, a}
+	return &database{&memstores.Database{Model: s.Model, Endpoint: endpoint{s, net, p, a}, Faults: faultsOf{net, p}, Pending: &net.landing}, s, net, p, a}
 }
 
 // session is a session of a database.

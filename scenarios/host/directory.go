@@ -2,53 +2,34 @@ package host
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
-	"strings"
-	"sync/atomic"
-	"syscall"
 	"time"
 
 	"nova/core"
-	"nova/internal/testkit/memfs"
-	"nova/internal/testkit/memstores"
-	"nova/prod/store"
 	"nova/prod/store/dir"
-	"nova/sim/world"
 )
 
-// One seed in directoriesEvery runs nova serve without a bucket.
+// One seed in directoriesEvery runs nova serve without a bucket, under many faults of its disk.
 const directoriesEvery, directoriesAt = 20, 12
 
-const objectsDir = "/data/objects"
+// hasOneServer picks three seeds in eleven, of all other kinds alike, for the setup that most users have.
+func hasOneServer(seed uint64) bool { return seed%11%4 == 2 }
 
-// directory is the disk of a server without a bucket. The judges see its files as the objects of a store,
-// whether or not they are synced. The metastore loses nothing, as etcd syncs its own files.
-type directory struct {
-	*run
-	disk    *memfs.Disk
-	draw    *rand.Rand
-	process *memfs.Process // of the server
-	owner   atomic.Pointer[dir.Owner]
-	syncs   chan heldSync // takes one only while a fault waits for it
-	failed  chan struct{} // the owner has asked the process to end
+// beginOneServer starts a nova serve --data, with buckets or without.
+func (l Life) beginOneServer(s shape, hasBucket bool) *run {
+	l.shape = s
+	l.shape.servers, l.shape.onPebble, l.shape.unprobed = 1, true, true
+	if !hasBucket {
+		l.shape.directory, l.shape.buckets = true, [core.Classes][]string{{dir.Name}, {dir.Name}}
+		l.Dials = func(d *core.Dials) { d.PartMin, d.PartMax, d.PartCount = d.OutputCap, 4<<30, 1 }
+	}
+	return l.begin()
 }
 
-// heldSync is a sync that waits for its result.
-type heldSync struct {
-	kind   memfs.Call
-	result chan error
-}
-
-// runOnADirectory has users work on a server whose machine loses its power, whose syncs fail, and whose disk fills.
+// runOnADirectory has a few users work on a server whose machine loses its power, whose syncs fail, and whose disk fills.
 func (l Life) runOnADirectory() Report {
 	drawn := drawShape(l.Seed)
-	l.shape = shape{servers: 1, directory: true, weather: stormy, buckets: [core.Classes][]string{{dir.Name}, {dir.Name}},
-		unprobed: true, encrypted: drawn.encrypted, recent: drawn.recent, batch: drawn.batch}
-	l.Dials = func(d *core.Dials) { d.PartMin, d.PartMax, d.PartCount = d.OutputCap, 4<<30, 1 }
-	r := l.begin()
-	defer func() { r.directory.owner.Load().Close() }()
-	u := r.newUser(0)
+	r := l.beginOneServer(shape{weather: stormy, encrypted: drawn.encrypted, recent: drawn.recent, batch: drawn.batch}, false)
+	u, m, draw := r.newUser(0), r.machines[0], newRand(r.seed, 50)
 	defer u.over.CloseIdleConnections()
 	topics := u.ledBy(3, r.stars...)
 	stop := r.keepBusy(topics, 5, 300*time.Millisecond, func(u *user, t *topic) {
@@ -58,151 +39,43 @@ func (l Life) runOnADirectory() Report {
 		}
 	})
 	for until := time.Now().Add(6 * l.For); time.Now().Before(until); { // Until slots are deleted.
-		time.Sleep(time.Duration(300+r.directory.draw.IntN(1500)) * time.Millisecond)
-		r.directory.injectFault()
+		time.Sleep(time.Duration(300+draw.IntN(1500)) * time.Millisecond)
+		m.injectFault(draw)
 	}
 	stop()
-	r.undoAsTenant(r.directory.fillBriefly)
+	r.undoAsTenant(m.fillBriefly)
 	return r.end(topics)
 }
 
-func (r *run) newDirectory() *directory {
-	d := &directory{run: r, disk: memfs.New(4 << 30), draw: newRand(r.seed, 50), syncs: make(chan heldSync)}
-	d.disk.Changed = d.tellJudges
-	d.own()
-	return d
+// runOnOneServer gives one server the users, themes and recoveries of an ordinary seed. The faults of its disk
+// join those of its process, its clients and its buckets.
+func (l Life) runOnOneServer() Report {
+	s := drawShape(l.Seed)
+	s.cache, s.onUse, s.bulk = false, l.Seed%4 == 2, l.Seed%3 == 1
+	r := l.beginOneServer(s, newRand(l.Seed, 60).IntN(2) == 0)
+	topics := []*topic{{name: "s", stamped: true}, {name: "s/a", maxAge: 1, stamped: l.Seed%2 == 0}, {name: "s1"}}
+	until, over := context.WithTimeout(context.Background(), 2*l.For)
+	defer over()
+	users := r.startUsers(until, topics, true)
+	r.startThemes(users, topics)
+	awaitRecoveries := r.startRecoveries(until, topics)
+	r.aimUntil(until)
+	r.net.faulty.Store(r.shape.weather == stormy)
+	r.havoc(time.Now().Add(2 * l.For))
+	users.Wait()
+	r.net.faulty.Store(false)
+	awaitRecoveries()
+	return r.end(topics)
 }
 
-func (d *directory) tellJudges(path, bytes string, exists bool) {
-	key, isObject := strings.CutPrefix(path, objectsDir+"/"+dir.Name+"/")
-	if !isObject {
-		return
-	}
-	object, at := core.Obj{Store: dir.Name}, world.When{Admitted: now()}
-	inCluster, own := memstores.OwnKey(key)
-	if object.Key = key; own {
-		object.Key = inCluster
-	}
-	op := core.Delete(object)
-	if exists {
-		op = core.Create(object, core.LiteralBody(bytes), now()+1)
-	}
-	d.s.locked(func() {
-		if own {
-			d.s.applyLocked(op, at)
-		} else {
-			d.s.noteLog(&op, &core.Reply{})
-		}
-	})
-}
-
-// beforeCall lets a sync take some time, or hands it to a fault.
-func (d *directory) beforeCall(kind memfs.Call, _ string) error {
-	if kind != memfs.SyncFile && kind != memfs.SyncFolder {
-		return nil
-	}
-	held := heldSync{kind, make(chan error)}
-	select {
-	case d.syncs <- held:
-		return <-held.result
+// injectIntoOneServer injects a fault of the disk in half of the cases.
+func (r *run) injectIntoOneServer() {
+	switch {
+	case r.rng.IntN(2) == 0:
+		r.machines[0].injectFault(r.rng)
+	case r.shape.directory:
+		r.inject(pick(r.rng, processFroze, starRestarted))
 	default:
-		time.Sleep(d.net.between(time.Millisecond, 8*time.Millisecond))
-		return nil
+		r.inject(pick(r.rng, processFroze, starRestarted, starRestarted, storeAway, storeHung, bucketAway))
 	}
-}
-
-// own opens the directory for the server's next process. Only a full disk may keep it from that.
-func (d *directory) own() {
-	for {
-		failed := make(chan struct{}, 1)
-		d.process, d.failed = d.disk.Start(d.beforeCall), failed
-		owner, err := dir.Own(context.Background(), dir.Config{Dir: objectsDir, FS: d.process, Log: d.log, OnFailure: func(error) { failed <- struct{}{} }})
-		if err == nil {
-			d.owner.Store(owner)
-			return
-		}
-		if !d.net.meets(diskFull, nil, "") {
-			panic(fmt.Sprint("the directory does not open: ", err))
-		}
-		d.empty()
-	}
-}
-
-func (d *directory) empty() {
-	d.disk.Empty()
-	d.net.begin(diskFull, 0)
-}
-
-// configOf returns how a process reaches the objects: a server as their owner, and a command beside it.
-func (d *directory) configOf(p *process) store.Config {
-	if p.node != nil {
-		return store.Config{Backend: d.owner.Load().Store, SinglePut: true}
-	}
-	return store.Config{Backend: must(dir.OpenIn(d.disk.Start(func(memfs.Call, string) error { return nil }), objectsDir)), SinglePut: true}
-}
-
-// injectFault injects one, mostly just before one of the next syncs.
-func (d *directory) injectFault() {
-	kind := d.draw.IntN(6)
-	if kind == 0 {
-		d.fill()
-		return
-	}
-	held := heldSync{result: make(chan error, 1)}
-	for range d.draw.IntN(6) {
-		close(held.result)
-		select {
-		case held = <-d.syncs:
-		case <-time.After(300 * time.Millisecond):
-			held = heldSync{result: make(chan error, 1)}
-		}
-	}
-	if kind == 1 {
-		d.failSync(held)
-	} else {
-		d.restart(kind > 2, func() { close(held.result) })
-	}
-}
-
-// failSync fails a sync. After that of a folder, the server must ask to end, and the disk is mounted again.
-func (d *directory) failSync(held heldSync) {
-	defer d.net.open(syncFailed, "")()
-	if held.result <- syscall.EIO; held.kind != memfs.SyncFolder {
-		return
-	}
-	select {
-	case <-d.failed:
-	case <-time.After(time.Second):
-		d.s.blame("the sync of a folder has failed, and the server goes on")
-	}
-	d.restart(true, func() {})
-}
-
-// fill has another program take the reserve or all of the disk for a while, perhaps across a restart.
-func (d *directory) fill() {
-	d.net.begin(diskFull, forGood)
-	defer d.empty()
-	defer d.net.open(diskFull, "")()
-	d.disk.Fill(pick[int64](d.draw, 0, 0, 300, 100<<20))
-	time.Sleep(time.Duration(d.draw.IntN(1500)) * time.Millisecond)
-	if d.draw.IntN(2) == 0 {
-		d.restart(d.draw.IntN(2) == 0, func() {})
-	}
-}
-
-// restart kills the server or cuts the power, and starts the server again. It calls ended in between.
-func (d *directory) restart(cutsPower bool, ended func()) {
-	server := d.stars[0]
-	server.down.Store(true)
-	if d.process.Kill(); cutsPower {
-		defer d.net.open(powerCut, "")()
-		resume := d.suspendLaws() // The invariants judge what the cut has left, and not its steps.
-		d.disk.Cut(d.draw)
-		resume()
-	}
-	ended()
-	d.stop(server, starKilled)
-	d.owner.Load().Close()
-	d.own()
-	server.down.Store(false)
 }

@@ -52,13 +52,14 @@ func (r *run) end(topics []*topic) Report {
 		r.verify()
 	}
 	r.checkReturned()
+	r.closeMachines()
 	r.outside.end()
 	r.net.landing.Wait()
 	rep.struck, rep.excused = r.net.counts()
 	copy(rep.Struck[:], rep.struck[:])
 	rep.Operations, rep.Breach = r.s.n, r.s.breach
 	rep.ThroughCache = r.throughCache.Load()
-	rep.engine = r.describeEngine()
+	rep.metastore = r.describeMetastore()
 	return rep
 }
 

@@ -47,7 +47,7 @@ var (
 	lateLapse       = accepting("a request outlives its token while a star is frozen, or an append awaits its leader")
 	failedCommand   = accepting("a command, a declaration or the Go client fails")
 	disorderlyEnd   = accepting("a process does not end in good order")
-	refusedStore    = accepting("a process refuses its metastore")
+	refusedStore    = accepting("a process refuses its metastore, or ends for its disk")
 	bypassedCache   = accepting("the object cache fails, or has an object whose delete has bypassed it")
 	brokenInvariant = accepting("a lost or stray object or row violates an invariant")
 )

@@ -9,21 +9,28 @@ const longestFault = 3 * time.Second
 func (r *run) havoc(until time.Time) {
 	for time.Now().Before(until) {
 		time.Sleep(time.Duration(50+r.rng.IntN(900)) * time.Millisecond)
-		switch r.shape.weather {
-		case stormy:
+		switch weather := r.shape.weather; {
+		case weather == stormy && r.shape.onPebble:
+			r.injectIntoOneServer()
+		case weather == stormy:
 			r.inject(pick(r.rng,
 				processFroze, processFroze, starKilled, starKilled, auditorKilled, starRestarted, starRestarted, starCut, starCut,
 				metastoreAway, metastoreReconnected, metastoreFull, metastoreFull, metastoreNearlyFull,
 				storeAway, storeHung, storeEmpty, bucketAway, cacheAway, auditorRestarted))
-		case restarts:
+		case weather == restarts:
 			r.inject(pick(r.rng, starRestarted, starRestarted, starRestarted, auditorRestarted))
-		case calm:
 		}
 	}
 }
 
 func (r *run) inject(f fault) {
-	star, auditor := pick(r.rng, r.stars...), pick(r.rng, r.auditors...)
+	star := pick(r.rng, r.stars...)
+	auditor := star
+	if r.auditors != nil {
+		auditor = pick(r.rng, r.auditors...)
+	} else if f == auditorRestarted {
+		f = starRestarted
+	}
 	long := time.Duration(200+r.rng.IntN(2800)) * time.Millisecond
 	if !r.net.has(f.String()) {
 		return

@@ -8,6 +8,8 @@ import (
 // runOfSeed returns what a seed runs, and a name that it shares with the seeds of its kind.
 func runOfSeed(t *testing.T, seed uint64) (kind string, live func(Life) Report) {
 	switch {
+	case hasOneServer(seed) && seed%directoriesEvery != directoriesAt && seed%deploysEvery != deploysAt:
+		return "one-server", Life.runOnOneServer
 	case seed%longEvery == 0:
 		n := disasterKind(seed / longEvery % 1024)
 		return fmt.Sprintf("disaster-%d", n%numDisasters), func(l Life) Report { return liveThroughDisasters(t, l, n) }

@@ -59,7 +59,8 @@ const (
 	powerCut
 	syncFailed
 	diskFull
-	numFaults int = iota
+	readFailed     // of one of Pebble's tables
+	numFaults  int = iota
 )
 
 var faultNames = [numFaults]string{"slow request", "request lost", "answer lost", "landed late", "keep-alive broke", "process froze",
@@ -67,7 +68,7 @@ var faultNames = [numFaults]string{"slow request", "request lost", "answer lost"
 	"star restarted", "slow answer", "key refused", "page cut", "complete failed", "bucket away", "log slow", "cache away",
 	"metastore reconnected", "metastore full", "metastore nearly full", "auditor restarted", "body damaged",
 	"metastore silent", "path cut", "metastore lost", "objects lost", "stream deleted", "class changed",
-	"stray added", "power cut", "sync failed", "disk full"}
+	"stray added", "power cut", "sync failed", "disk full", "read failed"}
 
 func (f fault) String() string { return faultNames[f] }
 
@@ -228,6 +229,7 @@ type process struct {
 
 	restores   atomic.Uint32 // the generation, while it restores
 	meddler    atomic.Pointer[meddler]
+	files      *openFiles               // of its machine; or nil
 	isPlain    bool                     // it has no --take-over, unlike the others
 	tokensFile string                   // in place of the run's
 	denied     func(*http.Request) bool // by the buckets' policy; or nil

@@ -65,8 +65,8 @@ type run struct {
 	turns *journal.Journal
 	rng   *rand.Rand
 
-	engine    engine
-	directory *directory // holds the objects in place of the buckets; or nil
+	machines           []*machine // of the servers that run on Pebble
+	flushed, compacted int        // their tables; the lock of the stores guards all three
 
 	mirror *mirrored // or nil
 
@@ -116,8 +116,8 @@ const openWithin = 5 * time.Second
 
 // config is how a process reaches the cluster.
 func (r *run) config(p *process) (c cluster.Config) {
-	if r.directory != nil {
-		defer func() { c.S3 = r.directory.configOf(p) }() // Without the lock, which the disk takes.
+	if r.shape.directory {
+		defer func() { c.S3 = r.machines[0].objectsOf(p) }() // Without the lock, which the disk takes.
 	}
 	r.s.mu.Lock()
 	defer r.s.mu.Unlock()
@@ -125,7 +125,7 @@ func (r *run) config(p *process) (c cluster.Config) {
 		p.faults = r.net.faultLog
 	}
 	c = cluster.Config{
-		Meta: r.s.database(r.net, p, r.s.address), Dials: r.dials, Buckets: r.shape.buckets,
+		Meta: r.metastore(p, r.s.address), Dials: r.dials, Buckets: r.shape.buckets,
 		Log: r.log.With("process", p.name), Clock: func() core.Ms { return now() + p.ahead }, Unprobed: r.shape.unprobed,
 		S3: store.Config{URL: "http://s3", AccessKey: "key", SecretKey: "secret"},
 	}
@@ -264,20 +264,32 @@ func (r *run) auditor(n *node, _ *process, c *cluster.Cluster) server.Roles {
 // the process, that ends in good order.
 func (r *run) untilEnded(ctx context.Context, n *node, p *process) (_ context.Context, end func()) {
 	life, stop := context.WithCancelCause(ctx)
+	var crashed <-chan struct{}
+	if p.files != nil {
+		crashed = p.files.life.Done()
+	}
 	go func() {
+		how := starKilled
 		select {
-		case how := <-n.kill:
-			runs := p.runs.Load()
-			if p.dead.Store(how == starKilled && !runs); runs {
-				end := r.net.add(&injection{fault: how, touched: n.name, seenBy: []*process{p}})
-				r.s.locked(func() { n.ends = append(n.ends, end) })
-			}
-			if how == starKilled || how == auditorKilled {
-				stop(server.ErrKilled)
-			}
-			stop(nil)
+		case how = <-n.kill:
+		case <-crashed:
 		case <-life.Done():
 		}
+		if life.Err() != nil {
+			return
+		}
+		if p.files != nil && how == starKilled {
+			p.files.kill(r.shape.takesOver && r.net.between(0, 1) == 0)
+		}
+		runs := p.runs.Load()
+		if p.dead.Store(how == starKilled && !runs); runs {
+			end := r.net.add(&injection{fault: how, touched: n.name, seenBy: []*process{p}})
+			r.s.locked(func() { n.ends = append(n.ends, end) })
+		}
+		if how == starKilled || how == auditorKilled {
+			stop(server.ErrKilled)
+		}
+		stop(nil)
 	}()
 	return life, func() { stop(nil) }
 }

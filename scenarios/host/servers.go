@@ -31,7 +31,7 @@ func (l Life) beginServers(n int, w weather) *run {
 	l.shape = shape{servers: n, weather: w, buckets: drawn.buckets, encrypted: drawn.encrypted, skew: drawn.skew, recent: drawn.recent, unprobed: true,
 		recovers: l.shape.recovers || l.Seed/60%2 == 1, takesOver: l.shape.takesOver, absorbsAsShipped: l.Seed/60%3 == 2,
 		shippedDials: l.shape.shippedDials, hurried: l.shape.shippedDials, together: l.shape.together, shutdownDelay: l.shape.shutdownDelay, onUse: l.shape.onUse,
-		deployed: l.shape.deployed}
+		deployed: l.shape.deployed, onPebble: l.shape.deployed}
 	l.Dials = func(d *core.Dials) {
 		d.Shards, d.PollEvery, d.SessionTTL, d.LiveHeadProbe, d.BackupEvery = 3, 5000, 5000, 10_000, 10_000
 		d.BackoffFirst = 500

@@ -81,7 +81,9 @@ func (d *deploys) remove(n *node, how fault) {
 // launch starts a server on a new directory. The supervisor gives each of its processes to change first.
 func (d *deploys) launch(n *node, change func(*launch)) {
 	d.remove(n, starKilled)
-	d.launchOn(n, d.newAddress(d.emptyVolume()), change)
+	address := d.newAddress(d.emptyVolume())
+	d.newMachine(address)
+	d.launchOn(n, address, change)
 }
 
 func (d *deploys) launchOn(n *node, a *metaAddress, change func(*launch)) {

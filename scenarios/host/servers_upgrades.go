@@ -72,7 +72,7 @@ func (p *process) isUpgrading() bool {
 func (d *deploys) setFormat(at *metaAddress, v format.Version) {
 	ctx, p := context.Background(), &process{name: "earlier release"}
 	config := d.config(p)
-	config.Meta = d.s.database(d.net, p, at)
+	config.Meta = d.metastore(p, at)
 	c := must(cluster.Open(ctx, config))
 	defer c.Close()
 	session, endpoint := must(star.NewSession(c, nil)), must(store.Connect(config.S3))

@@ -31,6 +31,7 @@ const maxSkew = 200
 type shape struct {
 	weather          weather
 	servers          int  // processes with a star and an auditor each; 0: two stars and two auditors apart
+	onPebble         bool // each server has a machine
 	directory        bool // the one server has no bucket
 	recovers         bool // servers have --restore
 	takesOver        bool // and --take-over

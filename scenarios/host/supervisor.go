@@ -193,17 +193,27 @@ func (r *run) supervise(ctx context.Context, n *node) {
 
 // serveOnce is the life of one process. It returns an error if that has ended by itself.
 func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
-	life, end := r.untilEnded(ctx, n, p)
-	defer end()
 	p.lives.Store(true)
 	defer p.lives.Store(false)
+	var address *metaAddress
+	if r.s.locked(func() { address = n.address }); address.machine != nil {
+		p.files = address.machine.open()
+		defer p.files.close()
+	}
+	life, end := r.untilEnded(ctx, n, p)
+	defer end()
 	config := r.config(p)
-	r.s.locked(func() { p.address = n.address })
-	database := sharedDatabase{r.s.database(r.net, p, p.address)}
-	config.Meta = database
-	r.engine.describe(&config, r.shape.takesOver)
+	r.s.locked(func() { p.address = address })
+	var place server.Place
+	if p.files != nil {
+		config.Meta = r.metastore(p, address)
+		p.files.describe(&config)
+	} else {
+		database := sharedDatabase{r.s.database(r.net, p, address)}
+		config.Meta, place = database, database
+	}
 	given := server.Config{
-		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: !r.shape.takesOver, Log: config.Log,
+		Restore: r.shape.recovers, TakeOver: r.shape.takesOver, Shared: place != nil, Log: config.Log,
 		Options: restore.Options{IssuedTokens: r.leftInUnit()},
 		CheckFiles: func() (err error) {
 			if p.tokensFile != "" {
@@ -212,7 +222,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 			return err
 		},
 		Connect: func(context.Context) (server.Connection, error) {
-			return server.Connection{Config: config, Name: "the database", Place: database, Close: func() {}}, nil
+			return server.Connection{Config: config, Name: "the database", Place: place, Close: func() {}}, nil
 		},
 		Observer: r.restoreObserver(n, config.Log),
 		Roles: func(serving context.Context, c *cluster.Cluster) (server.Roles, error) {

@@ -53,7 +53,11 @@ func (r *run) startRecoveries(until context.Context, topics []*topic) (wait func
 
 func (o *recoverer) connect(over http.RoundTripper, options ...client.Option) (*client.Client, error) {
 	options = append(options, client.Over(over), client.Token(o.token), client.Patience(patience))
-	return client.New(pick(o.rng, "a,b", "b,a"), options...)
+	stars := pick(o.rng, "a,b", "b,a")
+	if len(o.r.stars) == 1 {
+		stars = "a"
+	}
+	return client.New(stars, options...)
 }
 
 // undoOrder is one order of the operator, which may take several runs of the command.

@@ -56,7 +56,7 @@ func (r *run) undoAsTenant(fillDisk func()) {
 	if !o.abandonOne() {
 		return
 	}
-	finished := r.directory == nil && o.oneIn(2) && o.recoverWithoutSlots()
+	finished := !r.shape.directory && o.oneIn(2) && o.recoverWithoutSlots()
 	o.eventually("a tenant's recovery finishes", func() bool {
 		began := time.Now()
 		if !finished {
@@ -285,16 +285,4 @@ func (o *tenantsUndo) abort(prefix string) {
 		err := command.Abort(context.Background(), func(string) {})
 		return (err == nil || errors.Is(err, transfer.ErrNothingToAbort)) && (prefix == "" || o.mayDelete("abandoned") == 0)
 	})
-}
-
-// fillBriefly takes the disk's reserve for longer than a client's patience.
-func (d *directory) fillBriefly() {
-	d.net.begin(diskFull, forGood)
-	over := d.net.open(diskFull, "")
-	d.disk.Fill(100 << 20)
-	time.AfterFunc(6*time.Second, func() {
-		over()
-		d.empty()
-	})
-	time.Sleep(1500 * time.Millisecond) // The server has seen it.
 }

@@ -30,7 +30,7 @@ func (r *run) verify() {
 		if got, err := restore.VerifyBackups(ctx, c.Buckets); err != nil || len(got.Problems) > 0 {
 			r.s.blame(fmt.Sprintf("the backups have problems: %q, %v", got.Problems, err))
 		}
-		if r.rng.IntN(2) == 0 && !r.net.allows(noLossToVerify, r.lossAccepted || r.directory != nil) {
+		if r.rng.IntN(2) == 0 && !r.net.allows(noLossToVerify, r.lossAccepted || r.shape.directory) {
 			r.verifyALoss(ctx, c)
 		}
 	})
@@ -56,6 +56,9 @@ func (r *run) verifyALoss(ctx context.Context, c *cluster.Cluster) {
 		return
 	}
 	e, harm := pick(r.rng, live...), r.rng.IntN(3)
+	if harm == 0 && r.shape.onPebble { // A run changes rows behind the back of the model only.
+		harm = 1
+	}
 	object := core.Obj{Store: core.Store(r.shape.buckets[core.Standard][0]), Key: e.object}
 	harming, harmed := true, map[string]bool{}
 	r.s.expect(func(b law.Breach) bool { // compareVerdicts requires that nova verify reports these.

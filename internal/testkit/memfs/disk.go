@@ -2,7 +2,7 @@
 //
 // It promises no more than POSIX. After a power cut each name in a folder leads to any one of the files
 // that it has had since the folder's last sync, whatever became of the other names. A file has the bytes
-// of its last sync, or the beginning of the later ones.
+// of its last sync, perhaps under the beginning of the later ones.
 //
 // A sync may fail. Its changes then stay in doubt until the next power cut, as Linux drops the pages that
 // it could not write. The process that was told of the failure gets a false success if it tries again.
@@ -178,10 +178,8 @@ func (d *Disk) survivor(n *node, random *rand.Rand, made map[*node]*node) *node 
 	if n.names == nil {
 		bytes := n.synced
 		if n.bytes != bytes && random.IntN(2) == 0 {
-			bytes = n.bytes[:random.IntN(len(n.bytes)+1)]
-		}
-		if len(bytes) < len(n.synced) && strings.HasPrefix(n.bytes, n.synced) { // An append does not harm the synced bytes.
-			bytes = n.synced
+			written := random.IntN(len(n.bytes) + 1)
+			bytes = n.bytes[:written] + n.synced[min(written, len(n.synced)):]
 		}
 		made[n] = &node{bytes: bytes, synced: bytes, allocated: n.allocated, modified: n.modified}
 		return made[n]

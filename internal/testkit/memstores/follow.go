@@ -14,7 +14,7 @@ const followEvery = 40 * time.Millisecond
 // Follow reports the changes of a range; see meta.Database. Like etcd's client, it goes on with
 // whatever metastore answers at the address.
 func (d *Database) Follow(ctx context.Context, after int64, from, end string, changed func([]core.Row)) {
-	first, err := d.page(ctx, after, from, end, 1<<30)
+	first, err := d.Rows(ctx, after, from, end, 1<<30)
 	for before := first.Rows; err == nil && ctx.Err() == nil; sleep(ctx, followEvery) {
 		d.Faults.Thaw()
 		var rows, changes []core.Row

@@ -20,7 +20,6 @@ type Database struct {
 	Endpoint Endpoint
 	Faults   Faults
 	Pending  *sync.WaitGroup // counts the requests that have not landed
-	Named    *NamedRevisions // nil: each of the last KeptRevisions can be read
 }
 
 // Endpoint is the address of a metastore. What answers there may change under its clients.
@@ -84,7 +83,6 @@ func (d *Database) CallAnd(ctx context.Context, op core.Op, lease string, also f
 		time.Sleep(way.There)
 		d.Model.Locked(func() {
 			r := d.Endpoint.Apply(connection, op, world.When{Admitted: now(), Session: lease})
-			d.Named.noteWrite(op.Txn, r)
 			also()
 			landed <- r
 		})
@@ -112,23 +110,6 @@ func (d *Database) CallAnd(ctx context.Context, op core.Op, lease string, also f
 
 // Rows reads a page; see meta.Database.
 func (d *Database) Rows(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
-	kept := true
-	d.Model.Locked(func() {
-		if newest := d.Endpoint.World().Meta.Rev(); rev == 0 {
-			rev = newest
-			d.Named.name(rev)
-		} else {
-			kept = d.Named.admit(rev, newest, from)
-		}
-	})
-	if !kept {
-		return core.Reply{Outcome: core.Refused}, fmt.Errorf("scan [%s, %s): revision %d is no longer kept", from, end, rev)
-	}
-	return d.page(ctx, rev, from, end, limit)
-}
-
-// page is Rows, whatever d.Named keeps.
-func (d *Database) page(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error) {
 	if end == "" {
 		end = "\xff"
 	}
@@ -147,7 +128,7 @@ func (d *Database) page(ctx context.Context, rev int64, from, end string, limit 
 
 // Count counts rows; see meta.Database.
 func (d *Database) Count(ctx context.Context, from, end string) (int64, error) {
-	r, err := d.page(ctx, 0, from, end, 1<<30)
+	r, err := d.Rows(ctx, 0, from, end, 1<<30)
 	return int64(len(r.Rows)), err
 }
 
@@ -164,7 +145,7 @@ func (d *Database) Space(context.Context) (_ uint64, space core.Space, alarm boo
 
 // History returns the revisions that can be read; see meta.Database.
 func (d *Database) History(ctx context.Context, _ int64) (oldest, newest int64, err error) {
-	r, err := d.page(ctx, 0, "a", "a\x00", 1)
+	r, err := d.Rows(ctx, 0, "a", "a\x00", 1)
 	return max(r.Rev-KeptRevisions, 1), r.Rev, err
 }
 

@@ -6,11 +6,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"pgregory.net/rapid"
 
 	"nova/core"
@@ -30,6 +33,8 @@ var (
 // comparison does the same to a store and to the simulator's model.
 type comparison struct {
 	config Config
+	disk   *vfs.MemFS
+	held   atomic.Pointer[chan struct{}] // the syncs of the log wait until it is closed; or nil
 	db     *Database
 	model  *world.World
 
@@ -38,6 +43,7 @@ type comparison struct {
 	kept     map[int64]time.Time // until when a revision must be readable
 	followed []core.Row          // since the last step
 	watched  []string
+	history  []step             // since the opening
 	stop     context.CancelFunc // of the follower and the watcher
 }
 
@@ -47,13 +53,14 @@ func TestTheStoreEqualsTheModel(t *testing.T) {
 	for range effort(1, 5) {
 		rapid.Check(t, func(t *rapid.T) {
 			rapid.SyncTest(t, func(t *rapid.T) {
-				c := &comparison{config: configOn(vfs.NewCrashableMem()), model: newModelWorld()}
+				c := &comparison{config: configOn(nil), disk: vfs.NewCrashableMem(), model: newModelWorld()}
 				c.model.Meta.KeepHistory(1 << 10)
 				c.open(t)
 				defer func() { c.close(t) }()
 				t.Repeat(map[string]func(*rapid.T){
 					"txn": c.txn, "another txn": c.txn, "a third txn": c.txn, "begin": c.begin, "renew": c.renew, "end": c.end,
-					"sleep": c.sleep, "reopen": c.reopen, "read": c.read, "read at": c.readAt, "": c.compare,
+					"sleep": c.sleep, "reopen": c.reopen, "read": c.read, "read at": c.readAt,
+					"group": c.group, "follow": c.follow, "": c.compare,
 				})
 			})
 		})
@@ -61,11 +68,17 @@ func TestTheStoreEqualsTheModel(t *testing.T) {
 }
 
 func (c *comparison) open(t *rapid.T) {
+	c.config.FS = hook(c.disk, func(op errorfs.Op) error {
+		if held := c.held.Load(); held != nil && isSync(op) && strings.HasSuffix(op.Path, ".log") {
+			<-*held
+		}
+		return nil
+	})
 	db, err := Open(c.config)
 	check(t, err)
 	c.db, c.config.Create = db, false
 	c.sessions, c.ends, c.kept = map[string]*Session{}, map[string]time.Time{}, map[int64]time.Time{}
-	c.model.Changes, c.followed, c.watched = nil, nil, nil
+	c.model.Changes, c.followed, c.watched, c.history = nil, nil, nil, []step{{revision: c.model.Meta.Rev()}}
 	var ctx context.Context
 	ctx, c.stop = context.WithCancel(context.Background())
 	go db.Follow(ctx, c.model.Meta.Rev(), "a/", "", func(rows []core.Row) { c.followed = append(c.followed, rows...) })
@@ -83,8 +96,8 @@ func (c *comparison) close(t *rapid.T) {
 
 // reopen ends all leases at one revision. Half of the time the power fails first.
 func (c *comparison) reopen(t *rapid.T) {
-	if disk := c.config.FS.(*vfs.MemFS); rapid.Bool().Draw(t, "power cut") {
-		c.config.FS = afterPowerCut(disk, 0, 0)
+	if rapid.Bool().Draw(t, "power cut") {
+		c.disk = afterPowerCut(c.disk, 0, 0)
 	}
 	c.close(t)
 	ended := c.model.Clone()
@@ -156,6 +169,99 @@ func (c *comparison) expire() {
 }
 
 func (c *comparison) txn(t *rapid.T) {
+	if wrong := c.drawTxn(t)(); wrong != "" {
+		t.Fatalf("%s", wrong)
+	}
+}
+
+// group sends several transactions and ends of leases while the first one's sync is held, so that the others share
+// one commit.
+func (c *comparison) group(t *rapid.T) {
+	c.anySession(t)
+	held := make(chan struct{})
+	c.held.Store(&held)
+	var requests sync.WaitGroup
+	wrong := make([]string, rapid.IntRange(3, 6).Draw(t, "requests"))
+	endsLeaseAt := rapid.IntRange(0, len(wrong)).Draw(t, "the place of a lease's end")
+	ending := c.db.newSession(leaseTTL, nil)
+	c.model.Meta.Grant("ending", 0)
+	for i := range wrong {
+		var send func() string
+		switch {
+		case i == 0:
+			send = c.expect("ending", ending, []core.Write{core.PutLeased("f", "")})
+		case i == endsLeaseAt:
+			c.model.Revoke("ending")
+			send = func() string { return errorText(ending.Close(context.Background())) }
+		default:
+			send = c.drawTxn(t)
+		}
+		requests.Go(func() { wrong[i] = send() })
+		synctest.Wait()
+	}
+	c.held.Store(nil)
+	close(held)
+	requests.Wait()
+	if text := strings.Join(wrong, ""); text != "" {
+		t.Fatalf("%s", text)
+	}
+	c.checkDurable(t)
+	check(t, ending.Close(context.Background()))
+	c.model.Revoke("ending")
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// step is what one revision has changed.
+type step struct {
+	revision int64
+	rows     []core.Row
+}
+
+// follow begins a follower at any revision since the opening. It gets every later change, or returns with none.
+func (c *comparison) follow(t *rapid.T) {
+	if rapid.Bool().Draw(t, "old changes are forgotten") {
+		time.Sleep(recentFor + 1)
+		c.compare(t)
+		c.txn(t)
+		c.compare(t)
+	}
+	for i, from := range c.history {
+		var want []core.Row
+		for _, later := range c.history[i+1:] {
+			want = append(want, later.rows...)
+		}
+		ctx, stop := context.WithCancel(context.Background())
+		open := make(chan struct{})
+		close(open)
+		f := follow(ctx, c.db, from.revision, open)
+		got, returned := f.rows, f.returned
+		if stop(); returned {
+			want = nil
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("after revision %d a follower gets %.40v, want %.40v", from.revision, got, want)
+		}
+	}
+}
+
+// checkDurable requires that a power cut would now lose nothing.
+func (c *comparison) checkDurable(t *rapid.T) {
+	check(t, withPebble(configOn(afterPowerCut(c.disk, 0, 0)), func(_ *Database, s state) error {
+		if s.revision != c.model.Meta.Rev() {
+			return fmt.Errorf("a power cut now would leave revision %d of %d", s.revision, c.model.Meta.Rev())
+		}
+		return nil
+	}))
+}
+
+// drawTxn applies a transaction to the model. The function sends it to the store, and says what is wrong with the answer.
+func (c *comparison) drawTxn(t *rapid.T) (send func() string) {
 	id, session := c.anySession(t)
 	var ws []core.Write
 	for range rapid.IntRange(1, 5).Draw(t, "writes") {
@@ -169,12 +275,19 @@ func (c *comparison) txn(t *rapid.T) {
 			ws = append(ws, w)
 		}
 	}
+	return c.expect(id, session, ws)
+}
+
+func (c *comparison) expect(id string, session *Session, ws []core.Write) (send func() string) {
 	want := c.model.Apply(new(core.Txn(ws...)), world.When{Session: id})
 	if slices.ContainsFunc(ws, isLeased) && !c.model.Meta.Alive(id) { // As etcdmeta does, whatever the compares say.
 		want.Outcome = core.Refused
 	}
-	if got, err := session.Txn(context.Background(), ws); got.Outcome != want.Outcome || got.Rev != want.Rev {
-		t.Fatalf("%s: got %v at %d (%v), want %v at %d", core.Txn(ws...), got.Outcome, got.Rev, err, want.Outcome, want.Rev)
+	return func() string {
+		if got, err := session.Txn(context.Background(), ws); got.Outcome != want.Outcome || got.Rev != want.Rev {
+			return fmt.Sprintf("%s: got %v at %d (%v), want %v at %d", core.Txn(ws...), got.Outcome, got.Rev, err, want.Outcome, want.Rev)
+		}
+		return ""
 	}
 }
 
@@ -227,6 +340,9 @@ func (c *comparison) readAt(t *rapid.T) {
 // compare runs after each step.
 func (c *comparison) compare(t *rapid.T) {
 	c.expire()
+	if len(c.model.Changes) > 0 {
+		c.checkDurable(t)
+	}
 	page, err := c.db.Scan(context.Background(), "", "", 99)
 	check(t, err)
 	c.mustEqual(t, core.Scan("a", afterAllKeys, 99), page, c.model.Meta.Rev())
@@ -236,15 +352,19 @@ func (c *comparison) compare(t *rapid.T) {
 	var changed []core.Row
 	var put []string
 	for _, change := range c.model.Changes {
-		switch row := (core.Row{Version: core.Version{Key: change.Key}}); {
-		case change.Key < "a/":
-		case change.Kind == world.RowDel:
-			changed = append(changed, row)
-		default:
+		row := core.Row{Version: core.Version{Key: change.Key}}
+		if change.Kind == world.RowPut {
 			row.Rev, row.Val = change.Rev, change.Val
-			if changed = append(changed, row); row.Key < "c" {
-				put = append(put, row.Key)
-			}
+		}
+		if c.history[len(c.history)-1].revision != change.Rev {
+			c.history = append(c.history, step{revision: change.Rev})
+		}
+		last := &c.history[len(c.history)-1]
+		if last.rows = append(last.rows, row); row.Key < "a/" {
+			continue
+		}
+		if changed = append(changed, row); row.Rev != 0 && row.Key < "c" {
+			put = append(put, row.Key)
 		}
 	}
 	if !slices.Equal(c.followed, changed) || !slices.Equal(c.watched, put) {
