@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"nova/internal/testkit/certtest"
+	"nova/internal/testkit/memory"
 	"nova/internal/testkit/steptest"
 	"nova/prod/access"
 	"nova/prod/api"
@@ -138,7 +139,7 @@ func (s *seed) drawRight() api.Right {
 
 func (s *seed) checkToken(tokens *api.Tokens, secret string, has api.Right) {
 	r, asks := &http.Request{Header: http.Header{"Authorization": {"Bearer " + secret}}}, s.drawRight()
-	_, unknown := (&api.Config{Tokens: tokens}).Authenticate(r)
+	_, unknown := (&api.Config{Tokens: tokens, Service: memory.New(basin)}).Authenticate(r)
 	err := tokens.Check(r, asks.May[0], api.Address{Basin: asks.Basin, Stream: asks.Prefix})
 	allowed := slices.Equal(has.May, asks.May) && (has.Basin == "*" || has.Basin == asks.Basin) && strings.HasPrefix(asks.Prefix, has.Prefix)
 	if allowed != (err == nil) || (unknown == nil) != (has.May != nil) {

@@ -93,8 +93,9 @@ func (d *dated) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if err == nil && conn != nil && resp.ProtoMajor == 1 && resp.Body != http.NoBody && resp.StatusCode == http.StatusPreconditionFailed && resp.Header.Get("Server") == "MinIO" {
 		// MinIO hangs up after this answer without saying so, which would leave the next write
-		// undecided. While the body is unread, no other request has the connection. The status says all.
-		_, _ = conn.Close(), resp.Body.Close()
+		// undecided. While the body is unread, no other request has the connection. Closing the body would drain it,
+		// so the end of the request's context frees it instead. The status says all.
+		_ = conn.Close()
 		resp.Body, resp.ContentLength = http.NoBody, 0
 	}
 	return resp, err

@@ -82,6 +82,7 @@ func (s site) aim(kind string, w *memstores.Trip) {
 		a.r.strike(s.p.node, pick(a.rng, starKilled, starRestarted, processFroze, starCut), s.net.between(0, longestFault))
 	case rarely && a.r.shape.weather == restarts:
 		a.r.die(pick(a.rng, a.r.stars...), starRestarted)
+	case s.p.files != nil && s.hop != toObject: // No network lies between a server and its Pebble.
 	case faulty && a.rng.IntN(4) == 0:
 		w.Unanswered = true
 		s.note(answerLost, 0)

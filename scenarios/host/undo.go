@@ -72,7 +72,6 @@ type undoOrder struct {
 	away       time.Duration
 	wrongKey   bool   // the first run has another key, or none
 	stranger   bool   // the first run reaches a server of another cluster
-	oldServer  bool   // the first run reaches servers that do not name their cluster, and skip no numbers
 	damaged    string // the first run misreads the objects that have this in their keys
 
 	misread   atomic.Bool
@@ -101,7 +100,7 @@ func (o *recoverer) recoverSome(n int, topics []*topic) {
 		x.upsetAt, x.interrupts, x.away = pick[int64](o.rng, 1, 9, 9)+o.rng.Int64N(5), !o.oneIn(3), pick(o.rng, 0, 3*window, 4*window)
 	}
 	if !x.wrongKey && x.upsetAt == 0 {
-		x.stranger, x.oldServer, x.damaged = o.oneIn(6), o.oneIn(4), pick(o.rng, "", "", "data/")
+		x.stranger, x.damaged = o.oneIn(6), pick(o.rng, "", "", "data/")
 	}
 	if x.upsetAt > 0 && !x.interrupts { // Only renewals make this last.
 		x.holdFor = 2 * window
@@ -172,7 +171,7 @@ func (o *recoverer) finish(x *undoOrder, judged []*topic) (recovered bool) {
 func (o *recoverer) run(x *undoOrder) (interrupted bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	way := &recoveryWay{recoverer: o, stranger: x.stranger, oldServer: x.oldServer}
+	way := &recoveryWay{recoverer: o, stranger: x.stranger}
 	if way.untilUpset.Store(x.upsetAt); x.interrupts {
 		way.upset = cancel
 	} else {
@@ -184,8 +183,7 @@ func (o *recoverer) run(x *undoOrder) (interrupted bool, err error) {
 		x.misread.CompareAndSwap(false, hit)
 		return hit
 	}}
-	x.upsetAt, x.stranger, x.oldServer, x.damaged = 0, false, false, ""
-	var lacksCipher atomic.Bool // Such a server gives each stream the cipher of its basin.
+	x.upsetAt, x.stranger, x.damaged = 0, false, ""
 	command := &transfer.Recovery{
 		Config: o.r.config(p), At: time.UnixMilli(int64(x.at.until)), From: x.from, To: x.to, Key: &usersKey, HoldFor: x.holdFor,
 		Connect:   func(options ...client.Option) (*client.Client, error) { return o.connect(way, options...) },
@@ -193,7 +191,6 @@ func (o *recoverer) run(x *undoOrder) (interrupted bool, err error) {
 		OnCreated: func(name transfer.Name) { o.r.log.Info("a recovery has created", "name", name) },
 		OnWarning: func(text string) {
 			o.r.log.Info("a recovery warns", "text", text)
-			lacksCipher.CompareAndSwap(false, way.oldServer && strings.Contains(text, "its copy would"))
 		},
 	}
 	if interrupted = x.wrongKey; x.wrongKey {
@@ -201,7 +198,7 @@ func (o *recoverer) run(x *undoOrder) (interrupted bool, err error) {
 	}
 	_, err = command.Run(ctx)
 	o.r.log.Info("a recovery has ended", "from", x.from, "to", x.to, "at", x.at.until, "progress", command.Progress().String(), "err", err)
-	return interrupted || lacksCipher.Load() || way.stranger && errors.Is(err, transfer.ErrOtherCluster) || errors.Is(ctx.Err(), context.Canceled), err
+	return interrupted || (way.stranger && errors.Is(err, transfer.ErrOtherCluster)) || errors.Is(ctx.Err(), context.Canceled), err
 }
 
 // recoveryWay carries the requests of one run of the command.
@@ -210,7 +207,7 @@ type recoveryWay struct {
 	untilUpset atomic.Int64 // requests
 	upset      func()
 
-	stranger, oldServer bool // see undoOrder
+	stranger bool // see undoOrder
 }
 
 // RoundTrip tells the ledger what the request may do.
@@ -225,16 +222,10 @@ func (w *recoveryWay) RoundTrip(q *http.Request) (*http.Response, error) {
 	if key := keys.Name(q.Header.Get("S2-Basin"), name); reads && q.Method == http.MethodGet && !isRecovered(q.Header.Get("S2-Basin"), name) {
 		w.r.s.locked(func() { firstUse.window, l.edits[key] = l.begin(), append(l.edits[key], firstUse) })
 	}
-	if w.oldServer {
-		q = q.Clone(q.Context())
-		q.Header.Del(s2.SkipHeader)
-	}
 	w.require(!w.stranger || q.Method == http.MethodGet, "a recovery sends %s %s to another cluster", q.Method, q.URL.Path)
 	answer, err := w.over.RoundTrip(q)
 	if err == nil && w.stranger {
 		answer.Header.Set(client.ClusterHeader, "id=another")
-	} else if err == nil && w.oldServer {
-		answer.Header.Del(client.ClusterHeader)
 	}
 	w.r.s.locked(func() {
 		if firstUse.answered = since(began); err == nil && q.Header.Get(s2.SkipHeader) != "" {
