@@ -3,9 +3,11 @@ package dir
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -91,9 +93,14 @@ func (r *reckoning) observe(now, steady core.Ms, synchronised func(core.Ms) bool
 	return r.trusted - offset
 }
 
-// savedClock is the form of the file: the boot, the time since then, and the reckoning. A file of release 0.13 ends
-// after the first leastSaved fields.
+// savedClock is the form of the file: the boot, the time since then, the reckoning, and a checksum, since a power
+// cut or a reader may meet half a write. A file of release 0.13 ends after the first leastSaved fields.
 const savedClock, leastSaved = "%q %d %d %d %d %t %d %d", 6
+
+func (r *reckoning) encode(boot string, steady core.Ms) string {
+	text := fmt.Sprintf(savedClock, boot, steady, r.trusted, r.last, r.jumped, r.rebooted, r.unproven.Lead, r.unproven.Since)
+	return fmt.Sprintf("%s %08x", text, crc32.ChecksumIEEE([]byte(text)))
+}
 
 // start trusts the wall clock unless there is a file that can be read.
 func (c *clock) start(m machine, in vfs.FS, file string) {
@@ -109,7 +116,7 @@ func (c *clock) start(m machine, in vfs.FS, file string) {
 	var boot string
 	var then core.Ms
 	fields, _ := fmt.Sscanf(string(text), savedClock, &boot, &then, &r.trusted, &r.last, &r.jumped, &r.rebooted, &r.unproven.Lead, &r.unproven.Since)
-	if fields < leastSaved {
+	if fields != leastSaved && strings.TrimSpace(string(text)) != r.encode(boot, then) {
 		return
 	}
 	if steady := c.steady(); boot == "" || boot != c.boot || steady < then {
@@ -141,7 +148,7 @@ func (c *clock) save() error {
 		return err
 	}
 	c.mu.Lock()
-	text := fmt.Sprintf(savedClock, c.boot, c.steady(), c.trusted, c.last, c.jumped, c.rebooted, c.unproven.Lead, c.unproven.Since)
+	text := c.encode(c.boot, c.steady())
 	c.saved = true
 	c.mu.Unlock()
 	_, err = f.WriteAt(fmt.Appendf(nil, "%-191s\n", text), 0)

@@ -171,3 +171,20 @@ func TestAWeekWithoutPowerIsUnprovenUntilSomebodyVouchesForIt(t *testing.T) {
 		expect(t, "in the end", c.Disk().Unproven, core.Unproven{})
 	}
 }
+
+func TestHalfAWriteOfTheClocksFileIsIgnored(t *testing.T) {
+	const now, steady = 1_800_000_000_000, 5000
+	before := (&reckoning{trusted: now - 999, last: now - 999, jumped: 999}).encode("first", 999)
+	after := (&reckoning{trusted: now - 1000, last: now - 1000, rebooted: true}).encode("second", 1000)
+	for written := 1; written < len(before); written++ {
+		file := filepath.Join(t.TempDir(), "clock")
+		if err := os.WriteFile(file, []byte(after[:min(written, len(after))]+before[written:]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var c clock
+		c.start(machine{now: func() core.Ms { return now }, steady: func() core.Ms { return steady }, boot: "third"}, system{}, file)
+		if c.trusted != now-steady {
+			t.Errorf("after %d bytes of a write, the clock is %d ms off", written, c.trusted-(now-steady))
+		}
+	}
+}
