@@ -185,8 +185,11 @@ func (r *machineRun) startEffect(e core.Effect, effects *sync.WaitGroup) {
 		})
 		return
 	}
-	sent := time.Now()
-	r.driver.startOp(r.contextOf(&e), e.Op, effects, func(reply core.Reply) {
+	sent, op := time.Now(), e.Op
+	if op.Kind == core.KWait {
+		op = withDuration(op, r.exchange.Now)
+	}
+	r.driver.startOp(r.contextOf(&e), op, effects, func(reply core.Reply) {
 		if r.driver.options.OnAnswer != nil {
 			r.driver.options.OnAnswer(e, reply, time.Since(sent))
 		}
@@ -252,6 +255,9 @@ func (r *machineRun) stepMachine(t core.Turn, first bool) {
 // is for code that is no machine: clients, verify, the conformance suite.
 func (d *Driver) Do(ctx context.Context, op core.Op) core.Reply {
 	done := make(chan core.Reply, 1)
+	if op.Kind == core.KWait {
+		op = withDuration(op, d.options.Now())
+	}
 	d.startOp(ctx, op, new(sync.WaitGroup), func(r core.Reply) { done <- r })
 	d.flushGets()
 	select {

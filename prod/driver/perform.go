@@ -64,7 +64,7 @@ func (d *Driver) perform(ctx context.Context, op *core.Op) core.Reply {
 	case core.KCreateUpload, core.KComplete:
 		return d.mutate(ctx, op)
 	case core.KWait:
-		return d.waitUntil(ctx, op.Until)
+		return d.waitUntil(ctx, op.Until, core.Ms(op.Len))
 	case core.KTake:
 		if op.Key == core.SpaceQueue && d.options.Space != nil {
 			return core.Reply{Val: d.options.Space().Encode()}
@@ -224,18 +224,25 @@ func (d *Driver) sendOnce(ctx context.Context, s *boundedStore, op *core.Op, bod
 	return reply
 }
 
+// withDuration puts into Len how long a wait is to last, by the time from which its end was computed. The clock may
+// have been set back since then.
+func withDuration(wait core.Op, from core.Ms) core.Op {
+	wait.Len = int64(wait.Until - from)
+	return wait
+}
+
 // waitUntil sleeps until the process's clock has reached a time, or until a nudge. The clock
 // may jump, so wait reads it every ten seconds. A wait also ends when the time that it
 // was to last at its start has passed: otherwise a clock that was years ahead at the
 // start, and was then set right, would have the process sleep for years. A machine that
 // wakes must therefore look at the clock, as after a nudge.
-func (d *Driver) waitUntil(ctx context.Context, until core.Ms) core.Reply {
+func (d *Driver) waitUntil(ctx context.Context, until, longest core.Ms) core.Reply {
 	d.mu.Lock()
 	nudge := d.nudge
 	d.mu.Unlock()
 	ofBranch, _ := ctx.Value(nudgeKey{}).(chan struct{})
 	const clockCheck = core.Ms(10_000)
-	began, longest := time.Now(), until-d.options.Now()
+	began := time.Now()
 	for {
 		left := min(until-d.options.Now(), longest-core.Ms(time.Since(began).Milliseconds()))
 		if left <= 0 {

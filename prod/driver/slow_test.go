@@ -185,7 +185,7 @@ func testAWaitOutlivesNoClock(t *testing.T) {
 	until := f.options.Now() + 300
 	once.Store(true)
 	got := make(chan core.Reply, 1)
-	go func() { got <- f.waitUntil(ctx, until) }()
+	go func() { got <- f.waitUntil(ctx, until, 300) }()
 	<-began // the wait has looked at the clock
 	time.Sleep(20 * time.Millisecond)
 	ahead.Store(0)
