@@ -52,11 +52,7 @@ func (p *Past) judgeDates(ctx context.Context, late []corerestore.LateSlot, unti
 func firstWritten(ctx context.Context, c *cluster.Buckets, class core.Class, key string) (first core.Ms, _ error) {
 	var unanswered error
 	for _, name := range c.Stores.ByClass[class] {
-		s, err := c.Endpoint.Store(name, store.Bucket{Name: string(name), Express: class == core.Express})
-		if err != nil {
-			return 0, err
-		}
-		at, err := s.Written(ctx, key)
+		at, err := c.Bucket(name).Written(ctx, key)
 		if fault, ok := errors.AsType[*store.Fault](err); ok && fault.Unavailable() {
 			unanswered = fmt.Errorf("%w: %w", cluster.ErrStoreUnavailable, err)
 		}
