@@ -9,7 +9,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/serve"
-	"nova/internal/retry"
 	"nova/prod/api/resolve"
 	"nova/prod/star"
 	"nova/prod/star/records"
@@ -37,16 +36,15 @@ func (s *Service) lead(ctx context.Context, k *known, try resolve.Try) (*star.St
 		defer done()
 	}
 	held, ended := false, make(chan struct{})
-	defer func() {
-		k.polling.CompareAndSwap(&ended, nil)
-		close(ended)
-	}()
+	defer s.openers.leave(k.id, ended)
 	for pause := time.Duration(0); ; pause = min(max(2*pause, firstPause), longestPause) {
 		if err := s.awaitMove(ctx, k, try); err != nil {
 			return nil, err
 		}
 		star, takeOver, err := s.route(ctx, k, try, held)
-		if err == nil {
+		if err == nil && !star.Leads(k.id) && s.openers.enter(k.id, ended) != nil {
+			err = fmt.Errorf("another request is opening the stream: %w", records.ReasonError(serve.Held))
+		} else if err == nil {
 			err = s.openOn(ctx, star, k.id, takeOver)
 		}
 		switch records.Reason(err) {
@@ -56,25 +54,14 @@ func (s *Service) lead(ctx context.Context, k *known, try resolve.Try) (*star.St
 		default:
 			return star, err
 		}
-		k.awaitTurn(ctx, &ended, pause)
+		s.openers.await(ctx, k.id, ended, pause)
 		if ctx.Err() != nil {
 			return nil, err
 		}
-	}
-}
-
-// awaitTurn pauses the request that polls for a stream's leader. The others wait for its end, because
-// their polls would slow down the settlement that all are waiting for.
-func (k *known) awaitTurn(ctx context.Context, own *chan struct{}, pause time.Duration) {
-	k.polling.CompareAndSwap(nil, own)
-	if other := k.polling.Load(); other != nil && other != own {
-		select {
-		case <-*other:
-		case <-ctx.Done():
+		if own != nil && own.Leads(k.id) {
+			return own, nil
 		}
-		return
 	}
-	_ = retry.Sleep(ctx, pause) // The caller checks ctx.
 }
 
 func (s *Service) openOn(ctx context.Context, star *star.Star, id, takeOver uint64) error {

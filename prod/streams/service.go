@@ -49,6 +49,7 @@ type Service struct {
 	Together bool
 
 	moves   moves
+	openers openers
 	steady  steadiness
 	crowded atomic.Int64 // when the cluster last had enough streams to spread them, in Unix seconds
 
@@ -87,8 +88,6 @@ type known struct {
 	read    time.Time
 	version int64                 // of the stream's notice before the read
 	leader  atomic.Pointer[chain] // where another star was last found to lead it
-	// polling is closed when the request ends that is waiting for a leader; nil: none is.
-	polling atomic.Pointer[chan struct{}]
 }
 
 const (

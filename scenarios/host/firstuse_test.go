@@ -64,3 +64,30 @@ func expectFirstRecord(t *testing.T, s *client.Stream, want string) {
 	}
 	t.Errorf("the follower does not get %q", want)
 }
+
+// Clients of one stream come to a server all at once, as after its restart, and another server leads the stream.
+func TestFirstRequestsForAStreamDoNotQueueUp(t *testing.T) {
+	tier.Computing(t)
+	const clients, within = 200, 300 * time.Millisecond
+	bubble(t, 1, func(l Life) Report {
+		l.shape.hurried, l.shape.unprobed = true, true
+		r := l.begin()
+		u := r.newUser(0)
+		defer u.over.CloseIdleConnections()
+		topics := u.ledBy(1, r.stars[0])
+		other := r.stars[1]
+		if r.leaders(topics)[0] == other.name {
+			other = r.stars[0]
+		}
+		began := time.Now()
+		var all sync.WaitGroup
+		for range clients {
+			v := u.as(u.credential)
+			all.Go(func() { v.sendBatch(topics[0], v.plainBatch(1, 1), other) })
+		}
+		if all.Wait(); time.Since(began) > within {
+			t.Errorf("%d first appends take %v", clients, time.Since(began))
+		}
+		return r.end(topics)
+	})
+}
