@@ -205,6 +205,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	config := r.config(p)
 	r.s.locked(func() { p.address = address })
 	var place server.Place
+	var hasStarted bool
 	if p.files != nil {
 		config.Meta = r.metastore(p, address)
 		p.files.describe(&config)
@@ -228,6 +229,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 		Roles: func(serving context.Context, c *cluster.Cluster) (server.Roles, error) {
 			c.Journal, c.Memory = r.turns, r.newMemory()
 			p.waits.Store(nil)
+			hasStarted = true
 			return r.judged(ctx, serving, n, p, r.star(n, p, c)), nil
 		},
 		Unready: func(why string) { p.waits.Store(&why) },
@@ -237,6 +239,7 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 	if r.s.locked(func() { change = n.change }); change != nil {
 		change(&l)
 	}
+	began := time.Now()
 	err := server.Run(life, given)
 	if life.Err() != nil {
 		if errors.Is(err, gate.ErrSuperseded) && errors.Is(err, p.ended) {
@@ -249,6 +252,9 @@ func (r *run) serveOnce(ctx context.Context, n *node, p *process) error {
 		return err
 	}
 	config.Log.Info("a server exits", "err", err)
+	if isPlainStart := p.files != nil && !given.Restore && !hasStarted; isPlainStart && r.net.mayFailCommand(p.name, began, err, usesNoServer) {
+		return err // Without --restore, a start reports a failure as a command does.
+	}
 	r.s.locked(func() {
 		if err != nil && !r.net.allows(strangerExits, p.address.volume.refusable) {
 			r.s.say(fmt.Sprintf("server %s exits, and its state can pass: %v", p.name, err))
