@@ -59,6 +59,7 @@ var outsideProd = []layer{
 	{folder: "internal/testkit/tier/...", may: []string{"internal/testkit/tier"}},
 	{folder: "internal/vfs"},
 	{folder: "internal/testkit/memfs", may: []string{"internal/vfs"}},
+	{folder: "internal/testkit/pebblefs", may: []string{"internal/vfs"}, foreign: []string{"github.com/cockroachdb/pebble"}},
 	{folder: "internal/retry"},
 	{folder: "internal/sizes"},
 	{folder: "internal/shipped", may: []string{"core"}},
