@@ -306,7 +306,7 @@ func TestRefusedLinesGetNoLate100Continue(t *testing.T) {
 		lines, w := strings.NewReader("one\n"), httptest.NewRecorder()
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/streams/"+string(s2.CodeHotServer)+"/records", lines)
 		r.ProtoMajor, r.Header = 2, http.Header{"S2-Basin": {basin}, "Content-Type": {"text/plain"}, "Expect": {"100-continue"}}
-		api.New(api.Config{Service: refusing{}}).ServeHTTP(w, r)
+		api.New(api.Config{Service: refusing{memory.New(basin)}}).ServeHTTP(w, r)
 		if synctest.Wait(); w.Code != http.StatusBadGateway || lines.Len() == 0 {
 			t.Errorf("status %d, with %d bytes unread", w.Code, lines.Len())
 		}

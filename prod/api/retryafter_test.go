@@ -20,6 +20,8 @@ func (limited) Resolve(context.Context, api.Request) (api.Stream, *api.Destinati
 	return nil, nil, s2.Errorf(s2.CodeRateLimited, "no room")
 }
 
+func (limited) Origin() (cluster string, generation uint32) { return "", 0 }
+
 func TestARateLimitSaysWhenToRetry(t *testing.T) {
 	t.Parallel()
 	answer := serve(t, api.Config{Service: limited{}}).send("POST", "/streams/x/records", `{"records":[{}]}`)
