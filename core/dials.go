@@ -96,6 +96,7 @@ type Dials struct {
 	KeepDropped   Ms    `json:",omitzero"` // intact slots above a cut stay this long after the chain was swept; hosts set it
 	KeptStreams   int   `json:",omitzero"` // a star drops no idle stream while it has no more than these
 	ErasureDelay  Ms    `json:",omitzero"` // --erasure-delay: how long a deletion may wait for a shared round of rewrites; zero: plan.BetweenRounds
+	GCEvery       Ms    `json:",omitzero"` // a stream's trimmed chunks get a GC rewrite once in this time, however small they are
 	// A new dial goes last: journals hold the dials by position.
 }
 
@@ -129,6 +130,7 @@ func SpecDials() Dials {
 		SpreadSlots: 512, DenseStreams: 16, TailFillFloor: 4 << 10, TrimBucket: 5 * minute,
 		StreamIdle: 10 * minute, KeptStreams: 1 << 19, SlotsAhead: 128,
 		AbsorbRate: 500, AbsorbAtMost: 45 * second, BacklogSlots: 4096, BacklogBytes: 128 * mib, ManySlots: 32,
+		GCEvery: 24 * hour,
 	}
 }
 
@@ -184,6 +186,8 @@ func (d *Dials) Check() error {
 		return fmt.Errorf("one of SpreadSlots, DenseStreams, AbsorbRate, ManySlots, TailFillFloor and TrimBucket is below 1: give 1 or more")
 	case d.StreamIdle < 1 || d.SlotsAhead < 1 || d.SlotsAhead > 1024:
 		return fmt.Errorf("streams are idle after %d ms, and %d slots are read ahead: give 1 or more, and at most 1024 slots", d.StreamIdle, d.SlotsAhead)
+	case d.GCEvery < 1:
+		return fmt.Errorf("GCEvery is %d ms: give 1 or more", d.GCEvery)
 	case d.ErasureDelay < 0:
 		return fmt.Errorf("ErasureDelay is %d ms: give 0 for the default, or more", d.ErasureDelay)
 	case d.AbsorbAtMost < 1 || d.BacklogBytes < 1 || d.BacklogSlots < 2 || d.BacklogSlots > maxBacklogSlots:

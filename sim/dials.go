@@ -59,7 +59,7 @@ func drawExtensions(t *Tape, d *core.Dials) {
 	d.DenseStreams = [...]int{4, 1, 2, 3}[t.Choose(4)]
 	d.TailFillFloor = [...]int64{6000, 3000, 200, 1500}[t.Choose(4)]
 	d.TrimBucket = [...]core.Ms{300, 150, 600, 1200}[t.Choose(4)]
-	d.KeptStreams, d.SlotsAhead = 0, 1
+	d.KeptStreams, d.SlotsAhead, d.GCEvery = 0, 1, 1500
 	d.AbsorbAtMost, d.BacklogSlots = d.AbsorbEvery, max(d.SettleBatch, 2) // No batch is long.
 }
 
@@ -71,6 +71,7 @@ func enableExtensions(choose chooser, d *core.Dials) {
 	d.DamageEvery = d.PollEvery
 	d.LateSweep, d.LateRows = 2*d.ReadGrace, [...]int{1, 2, 8192, 8192}[choose("LateRows", 4)]
 	d.KeepDropped = 2 * d.RequestLife
+	d.GCEvery = [...]core.Ms{400, 1500, 4000}[choose("GCEvery", 3)]
 	d.StreamIdle = [...]core.Ms{100, 3000}[choose("StreamIdle", 2)]
 	if d.PollEvery <= 450 && choose("seldom probes", 2) == 0 { // As in production, auditors find a dead star before its marker does.
 		d.LiveHeadProbe = 3000

@@ -73,6 +73,10 @@ func (s *Sim) drawTheme() {
 		o.Theme = BusyChains
 	}
 	o.SecondFaults = o.SecondFaults || o.Theme != NoTheme
+	o.ArmsTrims = s.choose("arms trims", 3) == 0
+	if o.ArmsTrims { // As in production, an object is seldom worth a GC for its dead bytes alone.
+		d.GCDeadPart = 1
+	}
 	o.Trials = keepsBackups(s.choose) || s.choose("trials", 2) == 0
 	hasDamage := o.Theme == DamagedObjects || o.Theme == DamagedSlots
 	settlesSoon := hasDamage || o.Theme == LateSlots || o.Theme == Deletions
@@ -88,7 +92,10 @@ func (s *Sim) drawTheme() {
 	}
 	switch o.Theme {
 	case DamagedObjects:
-		o.DamagedOutputs, d.GCMinDead, d.GCDeadPart = true, 1, 32
+		o.DamagedOutputs, d.GCMinDead = true, 1
+		if !o.ArmsTrims {
+			d.GCDeadPart = 32
+		}
 		if s.choose("long parts", 2) == 0 { // Outputs of a few chunks go in one request.
 			d.PartMin, d.PartMax, d.OutputCap = 1500, 3000, max(d.OutputCap, 1500)
 		}

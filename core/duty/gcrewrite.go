@@ -33,7 +33,7 @@ var noLease core.Version
 //   - gcEmptyEntry, if no chunk ends above the watermark:
 //     { M@, stream@, ref@ ; −M, +ref{LiveFrom=End}, +due/reap }.
 //   - gcCheckDamage records that the old object is missing or damaged (decision 0160), and gcResolve
-//     sends { M@, damage@ ; −M }. The entry still watches the object. Before format 3 nothing is
+//     sends { M@, damage@ ; −M, +the marker of dailyGC }. The entry still watches the object. Before format 3 nothing is
 //     recorded: the duty ends Broken, and M stays.
 //   - gcArmTrimCheck, if M names a slot: { M@ ; −M, +due/trimcheck }.
 //
@@ -171,8 +171,10 @@ func (d *GCRewrite) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return core.Broken
 			}
 			d.step = gcResolve
-		case gcResolve: // The object gets a reap-check when it is back, or when its loss is accepted.
-			return d.do(t, func() core.Op { return due.Resolve(core.If(d.damage.row.Version)) })
+		case gcResolve: // The object gets a reap-check when it is back, or when its loss is accepted. Its dead chunks may be too small for that to bring a GC.
+			return d.do(t, func() core.Op {
+				return due.Resolve(core.If(d.damage.row.Version), plan.ArmDailyGC(&e.Dials, object.Stream, t.Now))
+			})
 		case gcArmReap: // 4. Arm the reap-check of the old object (the swap has armed one too; a second one does no harm), and resolve.
 			return d.do(t, func() core.Op { return due.Resolve(armReap(t.Now, e, due)) })
 		}

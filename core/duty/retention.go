@@ -16,7 +16,7 @@ import (
 // The duty writes the watermark itself. A star that leads the stream reads it there.
 //
 // M is a marker of due/retention, armed by an age policy or by a trim (plan.ArmTrim). The queue's
-// other markers go to emptyCheck and wakeUp. Both write only in their last transaction, so an earlier
+// other markers go to emptyCheck, wakeUp and dailyGC. They write only in their last transaction, so an earlier
 // crash leaves their marker. emptyCheck resolves its marker, renews it, or deletes the stream as a
 // client would, which leaves a tombstone that due/teardown watches. It writes the hint empty/{id} when it
 // asks the stream's leader, and otherwise deletes it.
@@ -37,7 +37,7 @@ import (
 //     or a time shortly before their age cap.
 //   - retentionResolve ends any other: { M@ ; −M }. It also arms a trim's marker if a span row still
 //     has trimmed chunks (F23), or if M's policy was replaced, which may have left refs below the
-//     watermark.
+//     watermark. After a trim into a settled object, it arms the marker of dailyGC.
 //
 // With DeleteOnEmpty, retentionRaiseWatermark also arms emptyCheck's marker if every ref has expired, and
 // retentionResolve does if every ref was trimmed.
@@ -78,6 +78,7 @@ type Retention struct {
 	pageNewest   core.Ms // see newestSpan; 0: the first ref that stays is no span row
 	empty        emptyCheck
 	wake         wakeUp
+	daily        dailyGC
 	idle         row[format.Writer] // of a stream whose marker may sleep; Rev 0: it may not
 }
 
@@ -107,6 +108,10 @@ func (d *Retention) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 	case keys.OnWake:
 		v := d.wake.run(t, e, due, id)
 		d.why = d.wake.why
+		return v
+	case keys.ForGC:
+		v := d.daily.run(t, e, due, id)
+		d.why = d.daily.why
 		return v
 	case keys.ByAge, keys.ByTrim:
 	}
@@ -277,6 +282,7 @@ func newestSpan(first *format.Ref, rows []core.Row) (newest core.Ms) {
 
 // afterTrim returns the marker that follows a trim's or that of a replaced policy, if any.
 func (d *Retention) afterTrim(now core.Ms, e *core.Env, due *Due) []core.Write {
+	_, partlyDead := plan.PartlyDeadEntry(&d.rest.Ref)
 	switch id, byTrim := due.Trimmed(); {
 	case !byTrim && d.stream.Rev != 0 && !d.stream.Val.Deleted:
 		// The policy may have raised the watermark, and been replaced before the refs below it were retired.
@@ -284,6 +290,8 @@ func (d *Retention) afterTrim(now core.Ms, e *core.Env, due *Due) []core.Write {
 	case d.trimmedSpans: // A rewrite that read the watermark before the trim may still copy them (F23).
 		at := plan.NextTrimPass(&e.Dials, now-d.spansNewest, max(now, due.At))
 		return []core.Write{core.If(d.stream.Version), plan.ArmTrim(&e.Dials, id, uint64(d.marker.Policy), at)}
+	case partlyDead:
+		return []core.Write{plan.ArmDailyGC(&e.Dials, id, now)}
 	case byTrim && d.point >= d.from: // Every ref was trimmed.
 		return plan.ArmEmpty(&e.Dials, id, &d.stream.Val, now)
 	}

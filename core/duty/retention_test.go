@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 )
 
 func runRetention(d *Retention, t core.Turn, e *core.Env, due *Due) core.Verdict {
@@ -167,7 +168,8 @@ func TestExpiredRecordsGoThoughThePolicyIsLifted(t *testing.T) {
 		l.Now += 2000
 		l.retention().RunUntilWait()
 	}
-	if markers, reaps := l.Keys("due/retention"), l.Keys("due/reap"); l.mark(1) != 6 || len(markers) != 0 || len(reaps) != 2 {
+	dailyGC := []string{plan.ArmDailyGC(&l.Dials, 1, l.Now).Version.Key} // No expiry will take the partly dead object.
+	if markers, reaps := l.Keys("due/retention"), l.Keys("due/reap"); l.mark(1) != 6 || !slices.Equal(markers, dailyGC) || len(reaps) != 2 {
 		t.Errorf("watermark %d, markers %v, reap-checks %v", l.mark(1), markers, reaps)
 	}
 }

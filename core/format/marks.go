@@ -71,7 +71,7 @@ func (m ReapMarker) Encode() string {
 	w.attempts(m.Attempts)
 	w.class(m.Class)
 	w.window(m.Footer)
-	w.flags(m.Confirmed)
+	w.flags(m.Confirmed, m.Trimmed)
 	w.size(m.Dead)
 	w.ms(m.NotBefore)
 	return w.end()
@@ -84,7 +84,7 @@ func DecodeReapMarker(v string) (ReapMarker, error) {
 	m.Attempts = r.attempts()
 	m.Class = r.class()
 	m.Footer = r.window()
-	r.flags(&m.Confirmed)
+	r.flags(&m.Confirmed, &m.Trimmed)
 	m.Dead = r.size()
 	m.NotBefore = r.ms()
 	if err := r.finish(); err != nil {

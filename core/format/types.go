@@ -262,6 +262,7 @@ type ReapMarker struct {
 	Class     core.Class
 	Footer    FooterWindow
 	Confirmed bool
+	Trimmed   bool    `json:",omitzero"` // due/gc: it is for trimmed chunks, so any dead byte is worth the rewrite
 	Dead      int64   // due/gc: dead bytes
 	NotBefore core.Ms // due/gc: when a marker that failed is tried again; its key holds no time
 }

@@ -189,11 +189,12 @@ const (
 	ByTrim  RetentionKind = 1 << 63 // see TrimOf
 	OnEmpty RetentionKind = 1 << 62 // see EmptyOf
 	OnWake  RetentionKind = 1 << 61 // see WakeOf
+	ForGC   RetentionKind = 1 << 60 // see GCOf
 )
 
 // Retention returns the stream and the kind of a retention marker.
 func (d Due) Retention() (stream uint64, kind RetentionKind) {
-	for _, kind := range [...]RetentionKind{OnEmpty, OnWake, ByTrim} {
+	for _, kind := range [...]RetentionKind{OnEmpty, OnWake, ByTrim, ForGC} {
 		if stream, ok := d.is(kind); ok {
 			return stream, kind
 		}
@@ -212,6 +213,9 @@ func TrimOf(stream uint64) uint64 { return stream | uint64(ByTrim) }
 
 // Trimmed returns the stream of a retention marker, and whether a trim armed the marker.
 func (d Due) Trimmed() (stream uint64, byTrim bool) { return d.is(ByTrim) }
+
+// GCOf stands in place of a stream's id in the retention marker that arms the GC rewrite of its trimmed chunks.
+func GCOf(stream uint64) uint64 { return stream | uint64(ForGC) }
 
 // DueGC is the key of a partly dead object's marker; more dead bytes sort first.
 func DueGC(shard int, dead int64, objectKey string) string {

@@ -61,14 +61,19 @@ func (j *Judge) IsDead(addr core.Obj) bool {
 }
 
 // judgeGC judges law 8 on a GC marker as it is written: the dead share of its object asks
-// for one. What is dead once stays dead, so it does not matter when the object was probed.
-func (j *Judge) judgeGC(f *fact, key *keys.Settled, store core.Store) {
+// for one, or it is for trimmed chunks and some chunk is dead. What is dead once stays dead, so
+// it does not matter when the object was probed.
+func (j *Judge) judgeGC(f *fact, key *keys.Settled, store core.Store, trimmed bool) {
 	o := j.objects[core.Obj{Store: store, Key: key.Key()}]
 	if j.now == 0 || o == nil || !o.sound {
 		return
 	}
 	j.evaluated(8)
-	if dead, all := j.deadShareOf(o); !asksForGC(j.dials, dead, all) {
+	dead, all := j.deadShareOf(o)
+	if trimmed && dead > 0 {
+		return
+	}
+	if !asksForGC(j.dials, dead, all) {
 		j.transient = append(j.transient, Breach{8, f.row.Key, fmt.Sprintf("a GC is asked for, and %d of %d bytes are dead: the dials want %d, and a share of 1/%d", dead, all, j.dials.GCMinDead, j.dials.GCDeadPart)})
 	}
 }

@@ -95,6 +95,10 @@ func (j *Judge) datesOf(sent core.Ms, due, before *keys.Due) (dates dateRange, k
 			dates.earliest = sent
 		}
 	case keys.Retention:
+		if _, kind := due.Retention(); kind == keys.ForGC {
+			dates = dateRange{sent, sent + d.GCEvery}
+			break
+		}
 		s := j.streams[due.Stream]
 		if s == nil || !s.live() || s.desc.v.MaxAge == 0 {
 			return dates, false

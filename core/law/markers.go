@@ -189,7 +189,7 @@ func (j *Judge) enterObjectMarker(f *fact, d *keys.Due, add, parked bool) {
 		m.anyStore = !f.check(err)
 		m.store = j.home(v.Class)
 		if add && d.Queue == keys.GC {
-			j.judgeGC(f, &key, m.store)
+			j.judgeGC(f, &key, m.store, v.Trimmed)
 		}
 	}
 	if d.Queue != keys.Orphan && !key.HasInc {

@@ -50,10 +50,10 @@ func CommitWrites(d *core.Dials, o *Output, du *DurableObject, intent, lease cor
 	}
 	// Another attempt may have written the object by an older watermark. The reap-check of
 	// its dead records was armed for the object that it replaces: this one needs its own, or
-	// no GC ever looks at it.
+	// no GC ever looks at it. The daily GC, too, may have come for the old object.
 	if first := du.Footer.Chunk(0); first.End() <= du.LiveFrom {
 		e := o.Entry(du)
-		ws = append(ws, ArmReap(d, du.Key.Key(), &e, now))
+		ws = append(ws, ArmDailyGC(d, o.Key.Stream, now), ArmReap(d, du.Key.Key(), &e, now))
 	}
 	return ws
 }

@@ -2,13 +2,14 @@ package plan
 
 import (
 	"errors"
+	"slices"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 // Spec R19: One metastore write makes an output visible
@@ -164,6 +165,9 @@ func TestACommitArmsWhatIsDeadInPart(t *testing.T) {
 		}
 		if armed := ws[len(ws)-1].Version.Key == reap; armed != (i > 0) {
 			t.Errorf("%d of %d chunks are dead: the reap-check is armed: %v", i, len(layout.Chunks), armed)
+		}
+		if armed := slices.Contains(ws, ArmDailyGC(&d, du.Key.Stream, 5000)); armed != (i > 0) {
+			t.Errorf("%d of %d chunks are dead: the daily GC is armed: %v", i, len(layout.Chunks), armed)
 		}
 	}
 }

@@ -26,6 +26,47 @@ func NextTrimPass(d *core.Dials, rowAge, now core.Ms) core.Ms {
 	return (now/period+1)*period - 1
 }
 
+// ArmDailyGC puts the marker that arms a GC rewrite if the stream's first object has dead chunks by then. All
+// that are put within one Dials.GCEvery share a key, so a stream gets one such rewrite in that time.
+//
+// The marker waits in the retention queue, which is ordered by time. The GC queue is not, so its drain would
+// read every waiting marker at each poll.
+func ArmDailyGC(d *core.Dials, stream uint64, now core.Ms) core.Write {
+	of := keys.GCOf(stream)
+	return core.Put(keys.DueRetention(keys.ShardOfStream(of, d.Shards), NextDailyGC(d, stream, now), of), format.RetentionMarker{}.Encode())
+}
+
+// NextDailyGC is the date of the marker of ArmDailyGC. Each stream has its own time of day, which spreads the rewrites.
+func NextDailyGC(d *core.Dials, stream uint64, now core.Ms) core.Ms {
+	const goldenRatio = 0x9e3779b97f4a7c15 // It scatters consecutive ids.
+	timeOfDay := core.Ms(stream * goldenRatio % uint64(d.GCEvery))
+	at := now - now%d.GCEvery + timeOfDay
+	if at <= now {
+		at += d.GCEvery
+	}
+	return at
+}
+
+// PartlyDeadEntry returns a ref's first entry, if that has both dead and live records. Only the footer says whether
+// its object still has the dead ones, because a rewrite keeps the entry's First.
+func PartlyDeadEntry(ref *format.Ref) (format.Entry, bool) {
+	if len(ref.Entries) == 0 {
+		return format.Entry{}, false
+	}
+	e := ref.Entries[0]
+	return e, !e.Lost && e.First < e.LiveFrom && e.LiveFrom < e.End()
+}
+
+// DeadBytes is the size of an object's chunks that end at or below its entry's first live record.
+func DeadBytes(f format.Footer, e *format.Entry) (dead int64) {
+	for i := range f.Len() {
+		if c := f.Chunk(i); c.End() <= e.LiveFrom {
+			dead += c.Len
+		}
+	}
+	return dead
+}
+
 // TrimRow is ExpireRow for a watermark: the records below it have expired.
 func TrimRow(row *format.Ref, watermark uint64) Expiry {
 	for i := range row.Entries {

@@ -20,7 +20,7 @@ var ErrDials = errors.New("recorded by a build that has other dials")
 var dialNames = hashDialNames(allDials)
 
 // A journal of an earlier release has only the first dials. CompleteDials gives it the others.
-const format1Dials, format2Dials, format3Dials, release08Dials, release012Dials = 49, 59, 66, 67, 68
+const format1Dials, format2Dials, format3Dials, release08Dials, release012Dials, release013Dials = 49, 59, 66, 67, 68, 69
 
 var (
 	allDials            = reflect.TypeFor[core.Dials]().NumField()
@@ -29,6 +29,7 @@ var (
 	format3DialNames    = hashDialNames(format3Dials)
 	release08DialNames  = hashDialNames(release08Dials)
 	release012DialNames = hashDialNames(release012Dials)
+	release013DialNames = hashDialNames(release013Dials)
 )
 
 func hashDialNames(fields int) uint64 {
@@ -78,6 +79,8 @@ func (p *reader) dials(d *core.Dials) (known bool) {
 		fields = release08Dials
 	case names == release012DialNames:
 		fields = release012Dials
+	case names == release013DialNames:
+		fields = release013Dials
 	case names != dialNames:
 		return false
 	}
@@ -96,6 +99,7 @@ func CompleteDials(d *core.Dials) {
 	d.SpreadSlots, d.DenseStreams, d.ManySlots = cmp.Or(d.SpreadSlots, spec.SpreadSlots), cmp.Or(d.DenseStreams, spec.DenseStreams), cmp.Or(d.ManySlots, spec.ManySlots)
 	d.TailFillFloor, d.TrimBucket = cmp.Or(d.TailFillFloor, d.OutputCap), cmp.Or(d.TrimBucket, d.GateRetry)
 	d.StreamIdle, d.SlotsAhead = cmp.Or(d.StreamIdle, spec.StreamIdle), cmp.Or(d.SlotsAhead, 1)
+	d.GCEvery = cmp.Or(d.GCEvery, d.AgeCap[core.Standard])
 	if d.AbsorbRate == 0 { // No batch waits for longer than AbsorbEvery, or is longer than SettleBatch.
 		d.AbsorbRate, d.AbsorbAtMost, d.BacklogSlots, d.BacklogBytes = spec.AbsorbRate, d.AbsorbEvery, max(d.SettleBatch, 2), spec.BacklogBytes
 	}

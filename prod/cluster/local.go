@@ -25,7 +25,7 @@ func Local() core.Dials {
 	d.SizeTrigger, d.OutputCap = 1<<20, 32<<20
 	d.MarkersPerEra, d.WarmSet, d.JobDeadline = 8, 64<<20, 10_000
 	d.PartMax, d.PartWidth = 16<<20, 2
-	d.GCMinDead, d.ReapBucket = 16<<10, 200
+	d.GCMinDead, d.GCEvery, d.ReapBucket = 16<<10, 1500, 200
 	d.TrimBucket, d.BackupEvery, d.KeepDropped = 200, 2500, 5000
 
 	d.GateRetry, d.Quiesce, d.LiveHeadProbe = 500, 1000, 1000

@@ -74,16 +74,21 @@ func (o *Overview) tellDamage(ctx context.Context, e *Explanation, id uint64, wa
 
 // isLostChunk reports whether a settled object marks a record as lost, if its store answers.
 func (o *Overview) isLostChunk(ctx context.Context, key string, window format.FooterWindow, seq uint64) bool {
+	return slices.ContainsFunc(o.chunksOf(ctx, key, window), func(c format.Chunk) bool { return c.Lost() && c.First <= seq && seq < c.End() })
+}
+
+// chunksOf returns the chunks of a settled object, or none if its footer cannot be read.
+func (o *Overview) chunksOf(ctx context.Context, key string, window format.FooterWindow) []format.Chunk {
 	home := o.Identity().Home()
 	if o.stores[home] == nil {
-		return false
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeWithin)
 	defer cancel()
 	at := core.Obj{Store: home, Key: key}
 	reply, _ := o.stores[at.Store].Do(ctx, core.ReadRange(at, window.Off, window.Len), nil) // tellStanding names a failure.
 	footer, _ := format.DecodeFooter(reply.Val)
-	return slices.ContainsFunc(footer.Chunks(), func(c format.Chunk) bool { return c.Lost() && c.First <= seq && seq < c.End() })
+	return footer.Chunks()
 }
 
 // tellCopies says which stores lack an intact copy of an object.

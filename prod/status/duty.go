@@ -55,7 +55,7 @@ var abouts = [keys.Queues]string{
 	keys.Reap:      "deletes objects that no stream names",
 	keys.TrimCheck: "deletes slots whose records were rewritten",
 	keys.Denorm:    "rewrites slots into objects of one stream each",
-	keys.GC:        "moves what is alive out of objects that are mostly dead",
+	keys.GC:        "moves what is alive out of objects that are mostly dead, or partly trimmed",
 	keys.Orphan:    "deletes what was written and never came into use",
 }
 

@@ -72,6 +72,32 @@ func TestAnErasureIsConfirmed(t *testing.T) {
 	}
 }
 
+// Why confirms the erasure of a trimmed record only once the daily GC has taken it out of an object that stays.
+func TestAnErasureBesideLiveRecordsIsConfirmed(t *testing.T) {
+	tier.Long(t)
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, func(d *core.Dials) { d.GCEvery = 3_600_000 })
+		id, o := b.append("n", "personal data", "kept"), b.open()
+		a, err := auditor.Start(b.cluster, auditor.Config{ID: "a"})
+		b.must(err)
+		s, err := star.NewSession(b.cluster, nil)
+		b.must(err)
+		b.why(o, "b/n@0", "in object data/")
+		_, err = s.Trim(b.ctx, id, 1)
+		b.must(err)
+		for ; b.hasBytes("personal data"); time.Sleep(2 * time.Minute) {
+			if e := b.why(o, "b/n@0", ""); !strings.Contains(e.State, "bytes may remain until") || strings.Contains(e.State, "live records") {
+				t.Fatalf("the bytes exist, and:\n%s", text(&e))
+			}
+		}
+		if b.why(o, "b/n@0", "no byte of it is left"); !b.hasBytes("kept") {
+			t.Error("the live record is gone")
+		}
+		b.must(a.Close(b.ctx))
+		b.must(s.Close(b.ctx))
+	})
+}
+
 // hold leaves the hold of an interrupted recovery of b/n.
 func (b *bench) hold(lasts time.Duration) {
 	time.Sleep(time.Second)

@@ -29,9 +29,13 @@ type bench struct {
 	stores  *memstores.Stores
 }
 
-func newBench(t *testing.T) *bench {
+func newBench(t *testing.T, changes ...func(*core.Dials)) *bench {
 	t.Helper()
-	s := memstores.Start(t, memstores.ForLongWaits(shipped.Dials()))
+	dials := shipped.Dials()
+	for _, change := range changes {
+		change(&dials)
+	}
+	s := memstores.Start(t, memstores.ForLongWaits(dials))
 	b := &bench{t: t, stores: s, config: Config{S3: s.S3, Buckets: s.Buckets, Dials: s.Dials}}
 	b.config.Meta, b.config.IsPostgres = Connected(s.Meta), true
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Hour)

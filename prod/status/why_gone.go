@@ -10,6 +10,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/internal/human"
 	"nova/internal/remedy"
 	"nova/prod/auditlog"
@@ -121,9 +122,10 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 }
 
 // tellDeadRecord says what is left of a record below its stream's watermark.
-func (o *Overview) tellDeadRecord(ctx context.Context, e *Explanation, id, seq, watermark uint64, newest core.Ms) error {
+func (o *Overview) tellDeadRecord(ctx context.Context, e *Explanation, basin string, id, seq, watermark uint64, newest core.Ms) error {
 	dead := deadRecords{writtenBy: newest, isIn: func(k *keys.Settled) bool { return k.Stream == id && k.First <= seq }}
 	besideLive := false
+	var shared *format.Entry // has the record, and live ones
 	from, end := keys.RefRange(id, seq)
 	_, err := o.Rows(ctx, 0, from, end, func(r core.Row) error {
 		ref, err := format.DecodeRef(r.Val)
@@ -140,11 +142,20 @@ func (o *Overview) tellDeadRecord(ctx context.Context, e *Explanation, id, seq, 
 		}
 		for _, x := range ref.Entries {
 			note(x.First, x.End(), x.Newest)
+			if x.First <= seq && watermark < x.End() {
+				shared = &x
+			}
 		}
 		return cmp.Or(err, errEnough)
 	})
 	if unlessEnough(err) != nil {
 		return err
+	}
+	if shared != nil {
+		dead.refsUntil, besideLive, err = o.leavesObject(ctx, plan.ObjectOf(basin, id, shared), shared, seq, watermark)
+		if err != nil {
+			return err
+		}
 	}
 	if besideLive {
 		e.State += ". Its bytes may remain until the live records that are stored with it are dead too"
@@ -181,4 +192,21 @@ func (o *Overview) tellPredecessor(ctx context.Context, e *Explanation, address 
 		e.tell(0, "as for that earlier stream, %s", cmp.Or(remains, erased))
 	}
 	return err
+}
+
+// leavesObject returns when a GC rewrite replaces an object that has live records and a dead one, or 0 if the object no
+// longer has that record. It reports whether the record stays instead: in a chunk with live ones, or because it has expired.
+func (o *Overview) leavesObject(ctx context.Context, object keys.Settled, x *format.Entry, seq, watermark uint64) (at core.Ms, stays bool, err error) {
+	chunks := o.chunksOf(ctx, object.Key(), x.Footer)
+	i, now := slices.IndexFunc(chunks, func(c format.Chunk) bool { return seq < c.End() }), cluster.WallClock()
+	switch {
+	case i >= 0 && seq < chunks[i].First:
+		return 0, false, nil
+	case i < 0 || watermark < chunks[i].End():
+		return 0, true, nil
+	case seq >= x.LiveFrom: // The trim's marker is still to come.
+		return plan.NextDailyGC(&o.Dials, object.Stream, now+o.Dials.TrimBucket), false, nil
+	}
+	_, armed, err := o.value(ctx, plan.ArmDailyGC(&o.Dials, object.Stream, now).Version.Key)
+	return plan.NextDailyGC(&o.Dials, object.Stream, now), !armed, err
 }

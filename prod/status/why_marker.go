@@ -101,6 +101,7 @@ func target(k *keys.Due) string {
 		return fmt.Sprintf(map[keys.RetentionKind]string{
 			keys.ByAge:   "stream number %d",
 			keys.ByTrim:  "the trimmed records of stream number %d",
+			keys.ForGC:   "stream number %d, whose first object may have trimmed records",
 			keys.OnWake:  "stream number %d, which has records again after a pause",
 			keys.OnEmpty: "stream number %d, to be deleted if it is empty",
 		}[kind], stream)

@@ -272,7 +272,8 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 		e.is("in use: %s reads its records %d to %d there", stream, max(x.First, x.LiveFrom), x.End()-1)
 		e.watched("ref", r.Key, 0, 0)
 		if x.LiveFrom > x.First {
-			e.tell(0, "its records below %d are dead. It stays as it is while less than half of it is dead, or less than %s", x.LiveFrom, Bytes(o.Dials.GCMinDead))
+			e.tell(0, "its records below %d are dead. If it still has them, it is rewritten within %s of a trim, or once half of it and %s are dead",
+				x.LiveFrom, human.Rounded(o.Dials.GCEvery), Bytes(o.Dials.GCMinDead))
 		}
 		return errEnough
 	})
@@ -382,7 +383,11 @@ func (o *Overview) tellReap(e *Explanation, due *keys.Due, m *format.ReapMarker,
 	switch {
 	case due.Queue == keys.GC:
 		e.goes(max(m.NotBefore, now) + 2*grace)
-		e.is("mostly dead")
+		if m.Trimmed {
+			e.is("partly trimmed")
+		} else {
+			e.is("mostly dead")
+		}
 		e.tell(max(m.NotBefore, now), "%s of it are dead: the duty gc moves out what is alive, and the object goes two read graces later: marker %s", Bytes(m.Dead), key)
 	case m.Confirmed:
 		e.is("dead: it goes %s", When(due.At, now))

@@ -217,7 +217,7 @@ func (o *Overview) whyRecord(ctx context.Context, what string, seq uint64) (Expl
 		}
 		e.is("dead: it was %s", droppedBy(&s))
 		e.tell(0, "the stream begins at %d", mark)
-		if err := o.tellDeadRecord(ctx, &e, id, seq, mark, w.Newest); err != nil {
+		if err := o.tellDeadRecord(ctx, &e, s.Bucket, id, seq, mark, w.Newest); err != nil {
 			return e, err
 		}
 	}

@@ -146,7 +146,7 @@ func testWhyOfMarkers(t *testing.T) {
 		{"park/reap/" + gone, "nova parked retry " + gone},
 		{gc, "its work failed 3 times"},
 		{object, "mostly dead"},
-		{partlyDead, "less than half of it is dead, or less than 64"},
+		{partlyDead, "within 24h of a trim, or once half of it and 64"},
 		{"s/1/5", "are in no store"},
 		{keys.Slot("s", 1, 9), "the star has not absorbed it yet"},
 		{keys.Slot("s", 1, 2), "garbage: it goes in"},

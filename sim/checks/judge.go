@@ -28,6 +28,7 @@ type Judge struct {
 	outputs outputs
 	uploads uploads
 	trims   trims
+	trimmed trimmedChunks
 	late    Stragglers
 
 	foundLost   map[string]*sim.FaultRecord // by the name in a violation: see noteLost
@@ -43,6 +44,7 @@ type Judge struct {
 // NewJudge returns a judge of a run whose clients keep this ledger.
 func NewJudge(s *sim.Sim, l *Ledger) *Judge {
 	j := &Judge{law: law.NewJudge(&s.Dials, &s.Stores, s.World.Checksum), ledger: l, sim: s, reads: newReads(), outputs: newOutputs(), uploads: uploads{}, late: Stragglers{}}
+	j.trimmed = newTrimmedChunks()
 	j.foundLost, j.droppedLate = map[string]*sim.FaultRecord{}, map[string]bool{}
 	j.law.ExpectAsks()
 	j.law.ExpectSizes()
@@ -90,6 +92,7 @@ func (j *Judge) judgeChanges(s *sim.Sim, cs []world.Change) {
 	}
 	j.judgeMarkers(s, cs)
 	j.trims.changed(s, cs)
+	j.trimmed.changed(s, cs)
 	judgeGraces(s, s.LandingEffect(), cs)
 	j.ledger.changed(s, cs)
 	j.check(s)
@@ -134,6 +137,7 @@ func (j *Judge) IsDead(object core.Obj) bool { return j.law.IsDead(object) }
 func (j *Judge) SetStill(on bool) {
 	if j.ticks = nil; on {
 		j.trims.judgeAtRest(j.sim)
+		j.trimmed.judgeAtRest(j.sim)
 		j.ticks = law.NewTicks(Snapshot(j.sim.World), &j.sim.Dials)
 	}
 }

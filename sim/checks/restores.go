@@ -45,7 +45,7 @@ func (j *Judge) followBuckets(s *sim.Sim, cs []world.Change) {
 // Resume judges a metastore that is back, and follows it from now on. It returns every slot that is
 // committed by its rows.
 func (j *Judge) Resume() (committed []*world.Object) {
-	j.lost, j.reads, j.trims = false, newReads(), nil
+	j.lost, j.reads, j.trims, j.trimmed = false, newReads(), nil, newTrimmedChunks()
 	j.law = j.lawOf(j.sim.World, "on the new metastore")
 	j.law.ExpectAsks()
 	j.law.ExpectSizes()

@@ -28,6 +28,9 @@ func (w *Workload) beginTheme(s *sim.Sim) {
 	if s.Options.Trials {
 		trials.Observe(s, w.judge)
 	}
+	if s.Options.ArmsTrims {
+		w.judge.Observe(checks.Observer{Changed: func(cs []world.Change) { armTrim(s, &cs[0]) }})
+	}
 	if s.Options.Theme == sim.DamagedObjects {
 		w.judge.Observe(checks.Observer{Sent: w.harmAimed, Changed: func(cs []world.Change) { shedTrimmed(s, &cs[0]) }})
 	}
@@ -215,6 +218,14 @@ func shedTrimmed(s *sim.Sim, c *world.Change) {
 			s.Intervene(core.Txn(coreplan.ArmTrim(&s.Dials, id, 0, s.Now())))
 		}
 	})
+}
+
+// armTrim puts a trim's marker after each trim that is no command, as star.Session.Trim does.
+func armTrim(s *sim.Sim, c *world.Change) {
+	id, err := keys.ParseTrim(c.Key)
+	if e := s.LandingEffect(); err == nil && e != nil && e.Proc.Role(e.Path) == "trim" {
+		s.CallAfter(0, func() { s.Intervene(core.Txn(coreplan.ArmTrim(&s.Dials, id, 0, s.Now()))) })
+	}
 }
 
 // buryStar crashes a star that has slots to absorb, and sends an operator ahead of the settle duty. It

@@ -37,7 +37,7 @@ func smallDials() core.Dials {
 	d := core.SpecDials()
 	d.ReadGrace, d.PlanTTL, d.FooterLife = 2400, 1200, 1050
 	d.RequestLife, d.Admission, d.Service, d.Skew = 1100, 500, 300, 150
-	d.Confirm, d.OrphanGrace = 300, 1200
+	d.Confirm, d.OrphanGrace, d.GCEvery = 300, 1200, 1000
 	d.Linger, d.AgeCap = [core.Classes]core.Ms{400, 300}, [core.Classes]core.Ms{1000, 1000}
 	d.SizeTrigger, d.PartMin, d.PartMax, d.PartCount, d.PartWidth = 1<<20, 120, 500, 40, 1
 	d.OutputCap, d.OutputChunks = 6000, 100

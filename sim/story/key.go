@@ -19,7 +19,7 @@ var (
 	lateOrder = regexp.MustCompile(`\blate/[0-9a-f]{24}/`)
 )
 
-var retentionWords = map[keys.RetentionKind]string{keys.ByTrim: " (for a trim)", keys.OnEmpty: " (if empty)", keys.OnWake: " (after a pause)"}
+var retentionWords = map[keys.RetentionKind]string{keys.ByTrim: " (for a trim)", keys.OnEmpty: " (if empty)", keys.OnWake: " (after a pause)", keys.ForGC: " (for a GC)"}
 
 // ShortKey returns a key, or a text with keys, with their numbers in decimal and without leading zeros.
 func ShortKey(key string) string {

@@ -348,7 +348,7 @@ func (o *Oracle) checkVerdict(e *sim.Effect, due *keys.Due, c *world.Change) {
 			o.sim.BreakLaw(law.Reader, "%s is confirmed as dead, and has live records", due.Object)
 		}
 	case keys.Retention:
-		if _, kind := due.Retention(); kind == keys.ByTrim || kind == keys.OnEmpty { // It enforces no age policy. CheckAbsorbed judges its work.
+		if _, kind := due.Retention(); kind == keys.ByTrim || kind == keys.OnEmpty || kind == keys.ForGC { // It enforces no age policy. CheckAbsorbed judges its work.
 			return
 		}
 		j, st, watermark := o.job(e), o.stream(due.Stream), number(o.row(keys.Trim(due.Stream)).Val)

@@ -58,7 +58,7 @@ func (t *trial) setPolicy(last format.Chunk) core.Ms {
 	}
 	t.note(fmt.Sprintf("its age policy is %d, and its delete-on-empty %d", stream.MaxAge, stream.DeleteOnEmpty))
 	t.put(keys.Stream(t.stream), stream.Encode())
-	for _, subject := range []uint64{t.stream, keys.TrimOf(t.stream), keys.EmptyOf(t.stream)} {
+	for _, subject := range []uint64{t.stream, keys.TrimOf(t.stream), keys.EmptyOf(t.stream), keys.GCOf(t.stream)} {
 		t.put(keys.DueRetention(keys.ShardOfStream(t.stream, d.Shards), t.now, subject), format.RetentionMarker{Policy: stream.Policy}.Encode())
 	}
 	return stream.MaxAge
