@@ -125,8 +125,12 @@ func codecs() []codec {
 			return Basin{drawText(t), drawMs(t), drawMs(t), drawText(t)}
 		}, Basin{"{}", 5, 9, "r"}, "0113027b7d0a120172"),
 		of("Token", Token.Encode, DecodeToken, func(t *rapid.T) Token {
-			return Token{drawText(t), drawText(t), drawMs(t), drawBool(t)}
-		}, Token{"h", "{}", 5, true}, "01160168027b7d0a01"),
+			return Token{drawText(t), drawText(t), drawMs(t), drawBool(t), nil, false}
+		}, Token{"h", "{}", 5, true, nil, false}, "01160168027b7d0a01"),
+		of("TokenWithIssuers", Token.Encode, DecodeToken, func(t *rapid.T) Token {
+			issuer := rapid.Custom(func(t *rapid.T) Issuer { return Issuer{drawText(t), drawText(t)} })
+			return Token{drawText(t), drawText(t), drawMs(t), drawBool(t), rapid.SliceOfN(issuer, 1, 7).Draw(t, "issuers"), drawBool(t)}
+		}, Token{"h", "{}", 5, false, []Issuer{{"p", "i"}}, true}, "01160168027b7d0a06"+"0101700169"),
 		of("Star", Star.Encode, DecodeStar, func(t *rapid.T) Star {
 			return Star{drawText(t), drawClass(t), drawText(t)}
 		}, Star{"p", core.Express, "u"}, "0114017001"+"0175"),
@@ -146,8 +150,8 @@ func codecs() []codec {
 		}, RetentionMarker{2, 3}, "010f0203"),
 		of("SettleMark", SettleMarker.Encode, DecodeSettleMarker, func(t *rapid.T) SettleMarker { return SettleMarker{drawAttempts(t)} }, SettleMarker{2}, "010702"),
 		of("ReapMark", ReapMarker.Encode, DecodeReapMarker, func(t *rapid.T) ReapMarker {
-			return ReapMarker{drawAttempts(t), drawClass(t), drawWindow(t), drawBool(t), drawSize(t), drawMs(t)}
-		}, ReapMarker{1, core.Standard, FooterWindow{300, 120}, true, 7, 9}, "01080100ac0278010712"),
+			return ReapMarker{drawAttempts(t), drawClass(t), drawWindow(t), drawBool(t), drawBool(t), drawSize(t), drawMs(t)}
+		}, ReapMarker{1, core.Standard, FooterWindow{300, 120}, true, false, 7, 9}, "01080100ac0278010712"),
 		of("TrimMark", TrimCheckMarker.Encode, DecodeTrimCheckMarker, func(t *rapid.T) TrimCheckMarker { return TrimCheckMarker{drawAttempts(t)} }, TrimCheckMarker{300}, "0109ac02"),
 		of("TeardownMark", TeardownMarker.Encode, DecodeTeardownMarker, func(t *rapid.T) TeardownMarker {
 			return TeardownMarker{drawAttempts(t), drawMs(t)}

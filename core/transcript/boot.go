@@ -57,6 +57,8 @@ type Begin struct {
 	Sink    int            // Fetch: the first of its sinks
 	Order   admin.Order    // Decommission
 	Specs   []serve.Spec   // CreateMany
+
+	RequiresTokens bool // SweepTokens
 }
 
 // Machine is a root machine that shows its state: a pointer to plain data.
@@ -118,7 +120,7 @@ func (b *Begin) Boot() (Machine, error) {
 		m := &serve.ClearBasin{}
 		return verdict(m, func(t core.Turn) core.Verdict { return m.Step(t, e, b.Name) })
 	case SweepTokens:
-		m := &serve.SweepTokens{Cursor: b.Name}
+		m := &serve.SweepTokens{Cursor: b.Name, RequiresTokens: b.RequiresTokens}
 		return verdict(m, m.Step)
 	case Fetch:
 		m := &serve.Fetch{}

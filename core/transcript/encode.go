@@ -115,6 +115,9 @@ func (p *reader) turn() (t Turn) {
 // These are set in the byte of the role if Begin.Specs or Env.Unproven follows, which older journals lack.
 const hasSpecs, hasUnproven = 0x80, 0x40
 
+// requiresTokens is Begin.RequiresTokens, in the same byte.
+const requiresTokens = 0x20
+
 func (w *writer) begin(b *Begin) {
 	w.Uint(b.Root)
 	role := byte(b.Role)
@@ -123,6 +126,9 @@ func (w *writer) begin(b *Begin) {
 	}
 	if b.Env.Unproven != (core.Unproven{}) {
 		role |= hasUnproven
+	}
+	if b.RequiresTokens {
+		role |= requiresTokens
 	}
 	w.Byte(role)
 	w.dials(&b.Env.Dials)
@@ -167,7 +173,7 @@ func (w *writer) begin(b *Begin) {
 func (p *reader) begin() (b Begin, err error) {
 	b.Root = p.Uint()
 	role := p.Byte()
-	b.Role = Role(role &^ (hasSpecs | hasUnproven))
+	b.Role, b.RequiresTokens = Role(role&^(hasSpecs|hasUnproven|requiresTokens)), role&requiresTokens != 0
 	p.Need(b.Role < roles)
 	known := p.dials(&b.Env.Dials)
 	for i := range b.Env.Stores.ByClass {

@@ -2,12 +2,14 @@ package access
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 
+	"nova/core/format"
 	"nova/internal/sizes"
 	"nova/prod/s2"
 )
@@ -18,9 +20,10 @@ const (
 	freshFor  = 2 * time.Second        // a token is accepted without a read
 	trustFor  = 4 * time.Second        // open requests end; also the timeout of a read
 
-	maxBytes   = 40 << 20 // of valid tokens
-	entryBytes = 360      // of a token, without the names in its scope
-	maxInvalid = 10_000   // tokens that are remembered as invalid
+	maxBytes    = 44 << 20 // of valid tokens
+	entryBytes  = 400      // of a token, without the names in its scope and its issuers
+	issuerBytes = 64       // of each issuer, without its id
+	maxInvalid  = 10_000   // tokens that are remembered as invalid
 
 	// readsPerSecond bounds first reads, and separately the reads of cached tokens after a
 	// revocation: wrong tokens cannot lock out those in use.
@@ -29,14 +32,14 @@ const (
 
 // Source reads the metastore, linearizably.
 type Source interface {
-	// ReadToken returns the token with an id. Its hash is empty if there is none.
+	// ReadToken returns the token with an id. Its hash is empty if there is none, or if that has died with an issuer.
 	ReadToken(ctx context.Context, id string) (hash string, rights Rights, err error)
 	// ReadRevocation returns a number above zero that changes with every revocation.
 	ReadRevocation(ctx context.Context) (int64, error)
 }
 
 // Cache checks issued tokens. A token's row never changes, so one read that shows no new revocation
-// confirms all cached tokens.
+// confirms all cached tokens, and their issuers.
 type Cache struct {
 	source              Source
 	firstReads, rereads *rate.Limiter
@@ -63,7 +66,11 @@ type entry struct {
 
 func (e *entry) size() int {
 	g := e.rights.Grants[0]
-	return entryBytes + len(g.Basins.Name) + len(g.Streams.Name) + len(g.Tokens.Name) + len(e.rights.Name)
+	size := entryBytes + len(g.Basins.Name) + len(g.Streams.Name) + len(g.Tokens.Name) + len(e.rights.Name)
+	for _, issuer := range e.rights.Issuers {
+		size += issuerBytes + len(issuer.ID)
+	}
+	return size
 }
 
 // NewCache returns an empty cache. It reads nothing while it is not used.
@@ -105,6 +112,9 @@ func (c *Cache) cached(hash string) (entry, error) {
 	e := c.valid[hash]
 	if e == nil {
 		return entry{}, nil
+	}
+	if slices.ContainsFunc(e.rights.Issuers, func(issuer format.Issuer) bool { return c.invalid[issuer.Hash] }) {
+		return entry{}, ErrUnknown
 	}
 	if e.revocation == c.latest.revocation && c.latest.at.After(e.at) {
 		e.at = c.latest.at
@@ -165,6 +175,7 @@ func (c *Cache) read(token string, limit *rate.Limiter) (entry, error) {
 		c.Reject(hash)
 		return entry{}, ErrUnknown
 	}
+	rights.Hash = hash
 	e := entry{rights, before}
 	c.keep(hash, e)
 	return e, nil
@@ -190,7 +201,7 @@ func (c *Cache) drop(hash string) {
 	}
 }
 
-// Reject refuses the token with a hash from now on.
+// Reject refuses the token with a hash from now on, and those that depend on it.
 func (c *Cache) Reject(hash string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"nova/core/format"
 	"nova/prod/access/tenant"
 	"nova/prod/s2"
 )
@@ -68,10 +69,26 @@ type Rights struct {
 
 	Name   string     // the id of an issued token, or the name of one in the file
 	Tenant *tenant.ID // nil unless the token was issued
+
+	Hash    string          // of an issued token; "" for others
+	Issuers []format.Issuer // of an issued token; see format.Token
+	// Unauthenticated says that the request has no token, or one that such a request has issued, directly or not.
+	Unauthenticated bool
 }
 
-// Everything allows every operation.
-var Everything = Rights{Grants: []Grant{{OpsOf(allOps...), All, All, All}}}
+// MaxDepth bounds a chain of issued tokens, each made by the one before. Checking a token reads the whole chain.
+const MaxDepth = 8
+
+// IssuersOfNext returns format.Token.Issuers for a token that the holder issues.
+func (r Rights) IssuersOfNext() []format.Issuer {
+	if r.Hash == "" {
+		return nil
+	}
+	return append(slices.Clip(r.Issuers), format.Issuer{ID: r.Name, Hash: r.Hash})
+}
+
+// Everything is what a server without a tokens file allows anybody.
+var Everything = Rights{Grants: []Grant{{OpsOf(allOps...), All, All, All}}, Unauthenticated: true}
 
 // RightsOf returns the rights of an issued token.
 func RightsOf(t s2.TokenInfo) Rights {
@@ -151,6 +168,9 @@ func (r Rights) denied(op s2.Op, resource string) error {
 func (r Rights) Delegate(t s2.TokenInfo, now time.Time) (s2.TokenInfo, error) {
 	if err := r.CheckToken(t.ID, s2.OpIssueToken); err != nil {
 		return t, err
+	}
+	if len(r.IssuersOfNext()) >= MaxDepth {
+		return t, s2.Errorf(s2.CodePermissionDenied, "your token is the last of %d, each issued by the one before, and no such chain may be longer: issue with an earlier one", MaxDepth)
 	}
 	want := RightsOf(t).Grants[0]
 	for _, op := range t.Scope.Allowed() {

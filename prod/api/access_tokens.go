@@ -7,14 +7,13 @@ import (
 	"time"
 
 	"nova/prod/access"
-	"nova/prod/access/tenant"
 	"nova/prod/s2"
 )
 
 // AccessTokens stores issued tokens.
 type AccessTokens interface {
-	// IssueToken stores a token, which belongs to its issuer's tenant unless that is nil.
-	IssueToken(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (token string, err error)
+	// IssueToken stores a token, which belongs to its issuer's tenant, and dies with its issuer if that is an issued token.
+	IssueToken(ctx context.Context, info s2.TokenInfo, issuer Rights) (token string, err error)
 	ListTokens(ctx context.Context, l s2.List) (s2.TokenList, error)
 	RevokeToken(ctx context.Context, id string) error
 	// TokenRights returns what an issued token allows. It is called for every request and batch.
@@ -33,7 +32,7 @@ func (h *handler) issueToken(w http.ResponseWriter, r *http.Request) error {
 	if ask, err = rights.Delegate(ask, time.Now()); err != nil {
 		return err
 	}
-	token, err := h.Service.IssueToken(r.Context(), ask, rights.Tenant)
+	token, err := h.Service.IssueToken(r.Context(), ask, rights)
 	rights.Audit(h.Log, r, s2.OpIssueToken, err, slog.String("id", ask.ID))
 	if err != nil {
 		return err

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 
-	"nova/prod/access/tenant"
 	"nova/prod/s2"
 )
 
@@ -27,7 +26,7 @@ func (Standalone) ListTails(context.Context, string, s2.List, s2.Tails) (page []
 func (Standalone) Origin() (cluster string, generation uint32) { return "", 0 }
 
 // IssueToken refuses.
-func (Standalone) IssueToken(context.Context, s2.TokenInfo, *tenant.ID) (string, error) {
+func (Standalone) IssueToken(context.Context, s2.TokenInfo, Rights) (string, error) {
 	return "", errNoTokens
 }
 

@@ -142,6 +142,7 @@ func (p *Process) startServer(ctx context.Context, on *cluster.Cluster, r Roles)
 	}
 	p.service = streams.New(p.Session, func(c core.Class) *star.Star { return p.serving[c].Load() })
 	p.service.Limits, p.service.Roster, p.service.Together = r.Stars[0].Batch, p.roster, r.Together
+	p.service.RequiresTokens = r.Tokens != ""
 	r.API.Tenants = &on.BasinUsage().Tenants
 	measure := func(ctx context.Context, id tenant.ID) (int64, error) { return usage.MeasureTenant(ctx, on, id) }
 	r.API.Tenants.Limit(ctx, r.TenantLimits, measure, p.Log)
@@ -206,7 +207,7 @@ func refuseUnconfirmed(answer http.ResponseWriter, request *http.Request) {
 	s2.Refuse(answer, request, s2.Errorf(s2.CodeHotServer, "the server cannot confirm with its bucket that no other has taken over: try again"))
 }
 
-// beginBasins creates the default basin, and finishes deletions of others and of expired
+// beginBasins creates the default basin, and finishes deletions of others and of dead
 // tokens until ctx ends.
 func beginBasins(ctx context.Context, s *streams.Service, log *slog.Logger) {
 	if err := makeDefaultBasin(ctx, s); err != nil { // An unavailable store keeps no star from starting.

@@ -8,11 +8,12 @@ import (
 	"nova/core/transcript"
 )
 
-// SweepTokens deletes some expired access tokens from a cursor on, and returns where to go on.
-func (s *Session) SweepTokens(ctx context.Context, cursor string) (next string, err error) {
+// SweepTokens deletes some dead access tokens from a cursor on, and returns where to go on. See serve.SweepTokens.
+func (s *Session) SweepTokens(ctx context.Context, cursor string, requiresTokens bool) (next string, err error) {
 	var m serve.SweepTokens
-	err = s.runUntilDefinite(ctx, "delete expired tokens", transcript.Begin{Role: transcript.SweepTokens, Name: cursor}, &m, func() func(core.Turn, *core.Env) core.Verdict {
-		m = serve.SweepTokens{Cursor: cursor}
+	begin := transcript.Begin{Role: transcript.SweepTokens, Name: cursor, RequiresTokens: requiresTokens}
+	err = s.runUntilDefinite(ctx, "delete dead tokens", begin, &m, func() func(core.Turn, *core.Env) core.Verdict {
+		m = serve.SweepTokens{Cursor: cursor, RequiresTokens: requiresTokens}
 		return func(t core.Turn, _ *core.Env) core.Verdict { return m.Step(t) }
 	})
 	return m.Cursor, err

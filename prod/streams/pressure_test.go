@@ -56,8 +56,8 @@ func testBackPressureKeepsAReserve(t *testing.T) {
 	}
 	f.mustAppend(stream, text("a"))
 	brief := s2.TokenInfo{ID: "brief", ExpiresAt: new(time.Now().Add(24 * time.Hour))}
-	_, byTenant := s.IssueToken(t.Context(), brief, &tenant.ID{Basin: basinName})
-	_, byAdministrator := s.IssueToken(t.Context(), brief, nil)
+	_, byTenant := s.IssueToken(t.Context(), brief, api.Rights{Tenant: &tenant.ID{Basin: basinName}})
+	_, byAdministrator := s.IssueToken(t.Context(), brief, api.Rights{})
 	if !isRateLimited(byTenant) || byAdministrator != nil {
 		t.Errorf("a token for a day: a tenant gets %v, and an administrator %v", byTenant, byAdministrator)
 	}

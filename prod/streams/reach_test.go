@@ -138,7 +138,7 @@ func issueAll(t *testing.T, s *Service) (all []holder) {
 	issuing.SetLimit(16)
 	for i := range all {
 		issuing.Go(func() (err error) {
-			all[i].token, err = s.IssueToken(t.Context(), all[i].TokenInfo, nil)
+			all[i].token, err = s.IssueToken(t.Context(), all[i].TokenInfo, api.Rights{})
 			return err
 		})
 	}
@@ -195,7 +195,7 @@ func (g *stage) set(to setting) {
 		g.mustAppend(g.open(s, target, api.ToAppend), text("first"))
 	}
 	if to >= aToken {
-		_, err := s.IssueToken(ctx, s2.TokenInfo{ID: target}, nil)
+		_, err := s.IssueToken(ctx, s2.TokenInfo{ID: target}, api.Rights{})
 		must(t, err)
 	}
 }

@@ -113,7 +113,7 @@ func (s *storingSeed) start() (stop func()) {
 	service := New(session, func(c core.Class) *star.Star { return [core.Classes]*star.Star{core.Standard: leader}[c] })
 	_, _, err = service.EnsureBasin(s.Context(), basinName, s2.EnsureBasin{Config: &s2.BasinConfig{CreateStreamOnAppend: true}})
 	s.must(err)
-	s.token, err = service.IssueToken(s.Context(), s2.TokenInfo{ID: "acme", Scope: access.FileScope(basinName, acme.Stream, []string{"read", "append", "manage"})}, nil)
+	s.token, err = service.IssueToken(s.Context(), s2.TokenInfo{ID: "acme", Scope: access.FileScope(basinName, acme.Stream, []string{"read", "append", "manage"})}, api.Rights{})
 	s.must(err)
 	tenants := &access.Tenants{}
 	measure := func(ctx context.Context, id tenant.ID) (int64, error) { return usage.MeasureTenant(ctx, s.cluster, id) }

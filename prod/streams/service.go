@@ -47,6 +47,8 @@ type Service struct {
 	Roster *roster.Roster
 	// Together sends every stream without a leader to the oldest server instead.
 	Together bool
+	// RequiresTokens says that the server has a tokens file. Tokens that were issued without authentication are then dead.
+	RequiresTokens bool
 
 	moves   moves
 	openers openers

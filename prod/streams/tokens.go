@@ -35,10 +35,14 @@ func (t tokenSource) ReadToken(ctx context.Context, id string) (string, access.R
 	if err != nil {
 		return "", access.Rights{}, err
 	}
+	if disowned, err := t.service.isDisowned(ctx, stored); disowned || err != nil {
+		return "", access.Rights{}, err
+	}
 	var scope storedScope
 	err = json.Unmarshal([]byte(stored.Scope), &scope)
 	rights := access.RightsOf(info)
 	rights.Tenant = cmp.Or(scope.Tenant, rights.Tenant)
+	rights.Issuers, rights.Unauthenticated = stored.Issuers, stored.Unauthenticated
 	return stored.Hash, rights, err
 }
 
@@ -74,19 +78,20 @@ func (s *Service) TokenRights(ctx context.Context, token string) (api.Rights, er
 	return s.tokens.Rights(ctx, token)
 }
 
-// IssueToken stores a token that shares the limits of its issuer, unless that is nil.
-func (s *Service) IssueToken(ctx context.Context, info s2.TokenInfo, issuer *tenant.ID) (string, error) {
+// IssueToken implements api.AccessTokens.
+func (s *Service) IssueToken(ctx context.Context, info s2.TokenInfo, issuer api.Rights) (string, error) {
 	info.Scope.Ops = s2.Scope{Ops: info.Scope.Ops}.Allowed() // Repetitions would let the row grow.
-	scope, err := json.Marshal(storedScope{info.Scope, issuer})
+	scope, err := json.Marshal(storedScope{info.Scope, issuer.Tenant})
 	if err != nil {
 		return "", err
 	}
 	token := access.NewToken(info.ID)
 	row := format.Token{Hash: access.Hash(token), Scope: string(scope), AutoPrefix: info.AutoPrefixStreams}
+	row.Issuers, row.Unauthenticated = issuer.IssuersOfNext(), issuer.Unauthenticated
 	if info.ExpiresAt != nil {
 		row.ExpiresAt = core.Ms(info.ExpiresAt.UnixMilli())
 	}
-	if err := s.commitRetrying(ctx, func() ([]core.Write, error) { return s.planIssue(ctx, info.ID, row, issuer) }); err != nil {
+	if err := s.commitRetrying(ctx, func() ([]core.Write, error) { return s.planIssue(ctx, info.ID, row, issuer.Tenant) }); err != nil {
 		return "", tell(err, api.ToRead, "issue token %q", info.ID)
 	}
 	return token, nil
@@ -98,10 +103,16 @@ func (s *Service) planIssue(ctx context.Context, id string, token format.Token, 
 		return nil, err
 	}
 	old, _ := format.DecodeToken(rows[0].Val) // A damaged row keeps its id until it is revoked.
-	switch {
-	case old == token: // An earlier attempt was applied.
+	if old.Hash == token.Hash {               // An earlier attempt was applied.
 		return nil, nil
-	case rows[0].Rev != 0 && !old.Expired(cluster.WallClock()):
+	}
+	issuers, err := s.readIssuers(ctx, old, token)
+	switch {
+	case err != nil:
+		return nil, err
+	case issuers.disown(token): // The cache has not learned of the revocation yet.
+		return nil, access.ErrUnknown
+	case rows[0].Rev != 0 && !old.Expired(cluster.WallClock()) && !issuers.disown(old):
 		return nil, s2.Errorf(s2.CodeExists, "a token with the id %q exists: revoke it, or choose another id", id)
 	}
 	return []core.Write{core.If(rows[0].Version), core.Put(keys.Token(id), token.Encode())}, s.admitToken(token, issuer)
@@ -141,9 +152,11 @@ func (s *Service) commitRetrying(ctx context.Context, plan func() ([]core.Write,
 	return cmp.Or(failed, errors.New("others change the token at the same time: try again"))
 }
 
-// RevokeToken deletes a token. This star refuses it at once, and others within seconds.
+// RevokeToken deletes a token. This star refuses it at once, and others within seconds. The same holds for the tokens
+// that it has issued, whose rows stay until SweepTokens finds them.
 func (s *Service) RevokeToken(ctx context.Context, id string) error {
 	var found core.Row
+	var disowned bool
 	err := s.commitRetrying(ctx, func() ([]core.Write, error) {
 		rows, err := s.Session.Get(ctx, keys.Token(id))
 		if err != nil {
@@ -154,21 +167,26 @@ func (s *Service) RevokeToken(ctx context.Context, id string) error {
 			_, err := s.Session.Get(ctx, keys.StampKey)
 			return nil, err
 		}
-		found = rows[0]
+		token, _ := format.DecodeToken(rows[0].Val) // A damaged row is revoked like any other.
+		issuers, err := s.readIssuers(ctx, token)
+		if err != nil {
+			return nil, err
+		}
+		found, disowned = rows[0], issuers.disown(token)
 		return []core.Write{core.If(found.Version), core.Del(found.Key), core.Put(keys.RevocationKey, "")}, nil
 	})
 	if err != nil {
 		return tell(err, api.ToRead, "revoke token %q", id)
 	}
-	token, _ := format.DecodeToken(found.Val) // A damaged row is revoked like any other.
-	if found.Rev == 0 || token.Expired(cluster.WallClock()) {
+	token, _ := format.DecodeToken(found.Val)
+	if found.Rev == 0 || disowned || token.Expired(cluster.WallClock()) {
 		return s2.Errorf(s2.CodeTokenNotFound, "there is no token with the id %q among those that the API has issued: to revoke one of a --tokens file, remove its lines from the file of every server", id)
 	}
 	s.tokens.Reject(token.Hash)
 	return nil
 }
 
-// ListTokens lists the tokens that have not expired, by id.
+// ListTokens lists the tokens that are valid, by id.
 func (s *Service) ListTokens(ctx context.Context, l s2.List) (out s2.TokenList, err error) {
 	from, end := keys.TokensRange()
 	for limit, more := l.Limit, true; more; l.Limit = s2.MaxPage {
@@ -176,10 +194,17 @@ func (s *Service) ListTokens(ctx context.Context, l s2.List) (out s2.TokenList, 
 		if rows, more, err = s.page(ctx, from, end, l); err != nil {
 			return out, tell(err, api.ToRead, "list the tokens")
 		}
-		for _, row := range rows {
-			stored, info, _ := decodeToken(row) // A damaged row is listed with an empty scope.
+		stored, infos := make([]format.Token, len(rows)), make([]s2.TokenInfo, len(rows))
+		for i, row := range rows {
+			stored[i], infos[i], _ = decodeToken(row) // A damaged row is listed with an empty scope.
+		}
+		issuers, err := s.readIssuers(ctx, stored...)
+		if err != nil {
+			return out, tell(err, api.ToRead, "list the tokens")
+		}
+		for i, info := range infos {
 			l.StartAfter = info.ID
-			if stored.Expired(cluster.WallClock()) {
+			if stored[i].Expired(cluster.WallClock()) || issuers.disown(stored[i]) {
 				continue
 			}
 			if out.HasMore = len(out.AccessTokens) == limit; out.HasMore {
@@ -193,14 +218,14 @@ func (s *Service) ListTokens(ctx context.Context, l s2.List) (out s2.TokenList, 
 
 const sweepEvery = 10 * time.Second
 
-// SweepTokens deletes the rows of expired tokens until ctx ends. All stars may do so at once.
+// SweepTokens deletes the rows of dead tokens until ctx ends. All stars may do so at once.
 func (s *Service) SweepTokens(ctx context.Context, log *slog.Logger) {
 	var cursor string
 	var failures streak.Failures
 	for retry.Sleep(ctx, sweepEvery) == nil {
 		var err error
-		if cursor, err = s.Session.SweepTokens(ctx, cursor); ctx.Err() == nil {
-			failures.Log(log, "expired tokens cannot be deleted yet", err) // The host reports outages of etcd.
+		if cursor, err = s.Session.SweepTokens(ctx, cursor, s.RequiresTokens); ctx.Err() == nil {
+			failures.Log(log, "expired or revoked tokens cannot be deleted yet", err) // The host reports outages of etcd.
 		}
 	}
 }

@@ -37,7 +37,7 @@ func testAnOvertakenRequestLeavesTheNewerToken(t *testing.T) {
 	ctx, info := t.Context(), s2.TokenInfo{ID: "app", Scope: s2.Scope{Ops: []s2.Op{s2.OpRead, s2.OpRead}}}
 	var newer atomic.Pointer[string]
 	issue := func() {
-		token, err := b.IssueToken(ctx, info, nil)
+		token, err := b.IssueToken(ctx, info, api.Rights{})
 		if newer.Store(&token); err != nil {
 			t.Error(err)
 		}
@@ -50,7 +50,7 @@ func testAnOvertakenRequestLeavesTheNewerToken(t *testing.T) {
 	}
 
 	first.Store(&issue)
-	if _, err := a.IssueToken(ctx, info, nil); said(err) != s2.CodeExists {
+	if _, err := a.IssueToken(ctx, info, api.Rights{}); said(err) != s2.CodeExists {
 		t.Errorf("the second issue of one id: %v", err)
 	}
 	checkNewer("an issue")

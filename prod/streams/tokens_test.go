@@ -265,7 +265,7 @@ func testLifeOfAToken(t *testing.T) {
 	s.expect(tenant, "GET /streams", "", 401, "revoked")
 
 	for i := range 65 { // More than two transactions delete.
-		token, err := s.leader.IssueToken(t.Context(), s2.TokenInfo{ID: fmt.Sprint("expired", i), ExpiresAt: new(time.Now().Add(-time.Hour))}, nil)
+		token, err := s.leader.IssueToken(t.Context(), s2.TokenInfo{ID: fmt.Sprint("expired", i), ExpiresAt: new(time.Now().Add(-time.Hour))}, api.Rights{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -273,7 +273,7 @@ func testLifeOfAToken(t *testing.T) {
 	}
 	s.expect(s.admin, "GET /access-tokens?limit=1", "", 200, `[{"id":"tenant"`)
 	s.issue("expired0", `"expires_at":"2999-01-01T00:00:00Z",`+scope)
-	if _, err := s.leader.Session.SweepTokens(t.Context(), ""); err != nil {
+	if _, err := s.leader.Session.SweepTokens(t.Context(), "", true); err != nil {
 		t.Fatal(err)
 	}
 	from, end := keys.TokensRange()

@@ -48,7 +48,7 @@ func (k listing[T]) walk(u *user, query url.Values) {
 			for key := range l.rows {
 				name, listed := strings.CutPrefix(key, k.rows)
 				owed := listed && wanted(name) && (name < last || !got.HasMore)
-				if owed && !slices.Contains(names, name) && !l.had(key, w, absentOrExpired) {
+				if owed && !slices.Contains(names, name) && !l.wasAbsentOrDead(key, w) {
 					return false
 				}
 			}

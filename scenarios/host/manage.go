@@ -40,7 +40,7 @@ func (x *exchange) expectCreate(key string, holds func(l *ledger, w window) bool
 		return
 	}
 	x.expect(func(l *ledger, w window) bool {
-		return holds(l, w) && slices.ContainsFunc(l.during(key, w), absentOrExpired)
+		return holds(l, w) && slices.ContainsFunc(l.during(key, w), l.absentOrDead(w))
 	})
 }
 

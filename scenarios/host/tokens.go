@@ -82,6 +82,19 @@ func absentOrExpired(v version) bool {
 	return !v.exists || err == nil && token.Expired(now())
 }
 
+// absentOrDead returns absentOrExpired for a window, in which a token may also have lost one of its issuers.
+func (l *ledger) absentOrDead(w window) func(version) bool {
+	wasGone := func(issuer format.Issuer) bool {
+		return l.had(keys.Token(issuer.ID), w, func(v version) bool { return !v.exists || !strings.Contains(v.val, issuer.Hash) })
+	}
+	return func(v version) bool {
+		token, _ := format.DecodeToken(v.val) // Another row has no issuers.
+		return absentOrExpired(v) || slices.ContainsFunc(token.Issuers, wasGone)
+	}
+}
+
+func (l *ledger) wasAbsentOrDead(key string, w window) bool { return l.had(key, w, l.absentOrDead(w)) }
+
 func (v version) isToken(t s2.TokenInfo) bool {
 	var stored s2.TokenInfo
 	row, err := format.DecodeToken(v.val)
@@ -119,11 +132,18 @@ func (u *user) revoke(id string) bool {
 	if s2.HasCode(x.err, s2.CodeTokenNotFound) {
 		x.err = nil
 	}
-	x.expect(func(l *ledger, w window) bool { return l.had(keys.Token(id), w, absentOrExpired) })
+	x.expect(func(l *ledger, w window) bool { return l.wasAbsentOrDead(keys.Token(id), w) })
 	return revoked
 }
 
-// liveWithToken takes a token through its life: it stops working soon after it is revoked or has
+// issueIssuer issues a token that may issue those of forTopics.
+func (u *user) issueIssuer(id string) credential {
+	t := forTopics(id)
+	t.Scope.AccessTokens, t.Scope.Ops = withPrefix(""), append(t.Scope.Ops, s2.OpIssueToken)
+	return u.issue(t)
+}
+
+// liveWithToken takes a token through its life: it stops working soon after it or its issuer is revoked, or it has
 // expired, also for open requests, and although its id is issued again.
 func (u *user) liveWithToken(topics []*topic) {
 	t, asked, lapsed := topics[0], forTopics(pick(u.rng, "t", "t1")), time.Time{}
@@ -131,7 +151,15 @@ func (u *user) liveWithToken(topics []*topic) {
 		lapsed = time.Now().Add(2 * time.Second).Truncate(time.Second)
 		asked.ExpiresAt = new(lapsed.UTC())
 	}
-	holder := u.as(u.issue(asked))
+	issuer, revoked := u, asked.ID
+	if lapsed.IsZero() && u.oneIn(2) {
+		revoked = "issuer"
+		if issuer = u.as(u.issueIssuer(revoked)); issuer.token == "" {
+			u.revoke(revoked)
+			return
+		}
+	}
+	holder := u.as(issuer.issue(asked))
 	if holder.token == "" {
 		u.revoke(asked.ID)
 		return
@@ -145,7 +173,7 @@ func (u *user) liveWithToken(topics []*topic) {
 	u.as(credential{token: holder.token[:len(holder.token)-1] + "x"}).expectUnknown()
 	if lapsed.IsZero() {
 		u.issue(asked)
-		if !u.revoke(asked.ID) {
+		if !u.revoke(revoked) {
 			return
 		}
 		if lapsed = time.Now(); u.oneIn(2) {

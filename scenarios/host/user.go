@@ -263,7 +263,7 @@ func (x *exchange) judgeError(l *ledger, w window, err error) {
 	case s2.HasCode(err, s2.CodeBasinDeletionPending):
 		justified = l.had(keys.Basin(basin), w, isMarked)
 	case s2.HasCode(err, s2.CodeAuthn):
-		justified = x.user.tokenID != "" && l.had(keys.Token(x.user.tokenID), w, absentOrExpired)
+		justified = x.user.tokenID != "" && l.wasAbsentOrDead(keys.Token(x.user.tokenID), w)
 	case s2.HasCode(err, s2.CodePermissionDenied):
 		justified = x.denied
 	case s2.HasCode(err, s2.CodeBadHeader):

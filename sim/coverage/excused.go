@@ -49,6 +49,7 @@ var CrashPointExcuses = map[string]string{
 	"backup.holdConfirm:create": onlyOnHosts,
 
 	"serve.walkScanTokens:scan":  "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",
+	"serve.walkReadIssuers:get":  "runs have no access tokens; core/serve.TestSweepDeletesTokensThatHaveDiedWithAnIssuer",
 	"serve.walkDeleteTokens:txn": "runs have no access tokens; the bounded model token-again, and core/serve.TestSweepTokens",
 
 	"protocol.probeReadWindow:read-range@repair": NeverPassed + "a listing gives no footer window: the repair reads the tail",
