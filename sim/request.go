@@ -65,6 +65,9 @@ func (c *RequestChunk) String() string {
 	if terms.Condition.HasToken {
 		b = fmt.Appendf(b, ":token/%s", terms.Condition.Token)
 	}
+	if terms.Condition.Epoch > 0 {
+		b = fmt.Appendf(b, ":epoch/%d", terms.Condition.Epoch)
+	}
 	if terms.Session > 0 {
 		b = fmt.Appendf(b, ":session/%d", terms.Session)
 	}

@@ -110,7 +110,7 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 // those are lost, a client was told of records that never were.
 func (s *Star) submit(t core.Turn, e *core.Env, r Request) {
 	p := &s.pipeline
-	switch slot := s.streams.newSlot(r, p.next, t.Now+e.Dials.Skew); {
+	switch slot := s.streams.newSlot(r, s.chain.Epoch, p.next, t.Now+e.Dials.Skew); {
 	case len(slot.chunks) > 0:
 		p.add(slot)
 	case p.first == p.next:

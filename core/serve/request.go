@@ -63,6 +63,9 @@ type Condition struct {
 	Next     uint64 // if HasNext: the sequence number that the first record gets
 	HasToken bool
 	Token    string // if HasToken: the stream's fencing token
+	// Epoch is that of the only chain that may take the chunk; 0: any. Another chain refuses it as Moved. Once that
+	// chain is swept, a client knows that the chunk is in the stream, or never will be.
+	Epoch uint64 `json:",omitzero"`
 }
 
 // Order is a record that is a command to its stream.

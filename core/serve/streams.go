@@ -29,14 +29,14 @@ type openStream struct {
 
 // refuse says why a chunk cannot be appended now, or returns an Ack without a reason. This is
 // the only place that compares what a client expects with what is.
-func (s *openStream) refuse(terms *Terms) Ack {
+func (s *openStream) refuse(terms *Terms, epoch uint64) Ack {
 	c := &terms.Condition
 	switch {
 	case terms.Follows && terms.Session != s.session:
 		return Ack{Reason: Behind}
 	case c.HasToken && c.Token != s.token:
 		return Ack{Reason: Fenced, Token: s.token}
-	case c.HasNext && c.Next != s.next:
+	case c.HasNext && c.Next != s.next, c.Epoch != 0 && c.Epoch != epoch:
 		return Ack{Reason: Moved, First: s.next}
 	}
 	return Ack{}
@@ -77,7 +77,7 @@ func (s *openStream) resume(before *openStream) {
 
 // newSlot makes a slot of an append. A slot without chunks is none: its acks say why each
 // chunk was refused.
-func (b *openStreams) newSlot(r Request, number uint64, limit core.Ms) pendingSlot {
+func (b *openStreams) newSlot(r Request, epoch, number uint64, limit core.Ms) pendingSlot {
 	s := pendingSlot{number: number, request: r, acks: make([]Ack, len(r.Chunks))}
 	size := int64(0)
 	var ended []uint64 // sessions of which a chunk was refused, ascending
@@ -92,7 +92,7 @@ func (b *openStreams) newSlot(r Request, number uint64, limit core.Ms) pendingSl
 		case c.Session != 0 && isEnded:
 			s.acks[i] = Ack{Reason: Behind}
 		default:
-			s.acks[i] = stream.refuse(&c.Terms)
+			s.acks[i] = stream.refuse(&c.Terms, epoch)
 		}
 		if s.acks[i].Reason != None {
 			if !isEnded {

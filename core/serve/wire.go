@@ -83,21 +83,21 @@ func (c *AppendChunk) encode(w *wire.Writer) {
 }
 
 func (c *Condition) encode(w *wire.Writer) {
-	switch {
-	case c.HasNext && c.HasToken:
-		w.Byte(3)
-	case c.HasToken:
-		w.Byte(2)
-	case c.HasNext:
-		w.Byte(1)
-	default:
-		w.Byte(0)
+	var has byte
+	for bit, set := range [...]bool{c.HasNext, c.HasToken, c.Epoch != 0} {
+		if set {
+			has |= 1 << bit
+		}
 	}
+	w.Byte(has)
 	if c.HasNext {
 		w.Uint(c.Next)
 	}
 	if c.HasToken {
 		w.Text(c.Token)
+	}
+	if c.Epoch != 0 {
+		w.Uint(c.Epoch)
 	}
 }
 
@@ -150,12 +150,16 @@ func decodeChunk(p *wire.Reader) (c AppendChunk) {
 	c.LastTimestamp = p.Uint()
 	c.Session = p.Uint()
 	c.Follows = p.Flag()
-	has := p.Below(4)
+	has := p.Below(8)
 	if c.Condition.HasNext = has&1 != 0; c.Condition.HasNext {
 		c.Condition.Next = p.Uint()
 	}
 	if c.Condition.HasToken = has&2 != 0; c.Condition.HasToken {
 		c.Condition.Token = p.Text()
+	}
+	if has&4 != 0 {
+		c.Condition.Epoch = p.Uint()
+		p.Need(c.Condition.Epoch != 0)
 	}
 	c.Orders = wire.List(p, leastOrder, func() (o Order) {
 		o.Record = p.Uint32()

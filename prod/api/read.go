@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"net/http"
+	"strconv"
 	"time"
 
 	"nova/prod/access/tenant"
@@ -37,6 +38,9 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 	if e.Media != s2.Events && r.Header.Get("Last-Event-ID") != "" {
 		return "", s2.Errorf(s2.CodeBadHeader, "Last-Event-ID resumes only events: send Accept: text/event-stream, or begin at seq_num")
 	}
+	if ask.Tags && e.Media != s2.Protobuf {
+		return "", s2.Errorf(s2.CodeBadQuery, "only a single batch in protobuf has tags: send Accept: %s, or leave tags out", s2.Protobuf.ContentType())
+	}
 	switch e.Media {
 	case s2.JSON, s2.Protobuf:
 		ask = ask.Unary()
@@ -61,8 +65,22 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 	return h.withStreamOrRest(w, r, q, func(s Stream) (forward.Rest, error) {
 		ctx, done := budget.Recallable(budget.Within(allowed, budget.MaxWait))
 		defer done()
+		if ask.Tags {
+			if err := tellEpoch(ctx, w, s); err != nil {
+				return "", err
+			}
+		}
 		return h.readHere(w, r.WithContext(ctx), q.At, s, ask, e)
 	})
+}
+
+// tellEpoch sets s2.EpochHeader.
+func tellEpoch(ctx context.Context, w http.ResponseWriter, s Stream) error {
+	epoch, err := s.Epoch(ctx)
+	if err == nil {
+		w.Header().Set(s2.EpochHeader, strconv.FormatUint(epoch, 10))
+	}
+	return err
 }
 
 // withStreamOf returns a request that only the stream of an event answers.

@@ -68,6 +68,7 @@ func (h *handler) repeating(w http.ResponseWriter, r *http.Request, q request, s
 func forgetStream(header http.Header) {
 	header.Del(streamIDHeader)
 	header.Del(s2.GenerationHeader)
+	header.Del(s2.EpochHeader)
 	header.Del(s2.WarningHeader)
 }
 

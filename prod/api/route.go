@@ -17,7 +17,7 @@ var honoured = map[string][]string{
 	"GET /v1/basins":                   append([]string{"usage"}, listParameters...),
 	"GET /v1/streams":                  append([]string{"tails"}, listParameters...),
 	"GET /v1/access-tokens":            listParameters,
-	"GET /v1/streams/{stream}/records": {"seq_num", "timestamp", "tail_offset", "count", "bytes", "until", "wait", "clamp"},
+	"GET /v1/streams/{stream}/records": {"seq_num", "timestamp", "tail_offset", "count", "bytes", "until", "wait", "clamp", "tags"},
 	"DELETE /v1/streams/{stream}":      {"If-Match"},
 }
 

@@ -104,6 +104,9 @@ type Stream interface {
 	// below it, whoever acknowledged it.
 	Tail(ctx context.Context) (s2.Position, error)
 
+	// Epoch returns the value of s2.EpochHeader, as it was at some time during the call.
+	Epoch(ctx context.Context) (uint64, error)
+
 	// Seek returns the sequence number of the first record at or after a timestamp; the tail's
 	// if there is none.
 	Seek(ctx context.Context, timestamp uint64) (uint64, error)

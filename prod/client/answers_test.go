@@ -83,7 +83,7 @@ func TestNoStatusInPlaceOfAnAcknowledgementRepeatsARecord(t *testing.T) {
 				}
 				err, p := w.Close(), w.Progress()
 				got := slices.DeleteFunc(bodies(t, direct.Stream(basin, name)), func(body string) bool { return body == "rival" })
-				if !slices.Equal(got, lines[:p.Records+p.Undecided]) || (err != nil && !isShared) || (err == nil && (isShared || len(got) < len(lines))) {
+				if !slices.Equal(got, lines) || err != nil {
 					t.Errorf("%+v, shared %t: %q are stored for %+v: %v", answer, isShared, got, p, err)
 				}
 			}

@@ -139,9 +139,8 @@ type request struct {
 	isGone func(context.Context) bool
 
 	// send sets these for each attempt.
-	server  int64 // the index of the star
-	resent  bool  // a star may have done it before a redirect: see Client.follow
-	asUsual bool  // it has met no more redirects than its route is known to have
+	server int64 // the index of the star
+	resent bool  // a star may have done it before a redirect: see Client.follow
 }
 
 // send sends a request to one star, once. The caller closes the answer's body.
@@ -290,7 +289,7 @@ func (c *Client) attempt(ctx context.Context, r *request) (answer *http.Response
 		c.route.confirm(r.server, answer)
 	}
 	if err != nil && r.resent {
-		err = afterRedirect{err, r.asUsual}
+		err = afterRedirect{err}
 	}
 	c.leaveAfter(ctx, r, err)
 	return answer, body, err

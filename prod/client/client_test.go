@@ -276,7 +276,7 @@ func TestWritersSideBySide(t *testing.T) {
 		all.Go(func() {
 			w := s.Writer(t.Context())
 			for i := range 500 {
-				if err := w.Add(client.Text(fmt.Sprint(500*writer + i))); err != nil { // A Writer knows its records by their bytes.
+				if err := w.Add(client.Text(fmt.Sprint(500*writer + i))); err != nil {
 					t.Error(err)
 				}
 				if i%50 == 0 {

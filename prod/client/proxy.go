@@ -121,16 +121,13 @@ func (c *Client) follow(r *request) func(*http.Request, []*http.Request) error {
 		if mayBeDone && !r.repeatable && !r.conditional {
 			return http.ErrUseLastResponse
 		}
-		r.resent, r.asUsual = mayBeDone || r.conditional, !mayBeDone
+		r.resent = mayBeDone || r.conditional
 		return foreign.KeepRequest(next, earlier)
 	}
 }
 
 // afterRedirect is the error of a request that an earlier star may have done.
-type afterRedirect struct {
-	error
-	asUsual bool // nothing suggests that an answer was lost
-}
+type afterRedirect struct{ error }
 
 func (a afterRedirect) Unwrap() error { return a.error }
 
@@ -270,7 +267,7 @@ func (w *Writer) takeSmall() *s2.AppendInput {
 		for ; size+p.in.Records[n].MeteredSize() <= maxProxied; n++ {
 			size += p.in.Records[n].MeteredSize()
 		}
-		rest := &piece{in: s2.AppendInput{Records: p.in.Records[n:], FencingToken: w.token}, size: p.size - size}
+		rest := &piece{in: s2.AppendInput{Records: p.in.Records[n:], FencingToken: w.token, Tag: newTag()}, size: p.size - size}
 		p.in.Records, p.size = p.in.Records[:n:n], size
 		w.queue = slices.Insert(w.queue, 1, rest)
 	}

@@ -148,10 +148,8 @@ func TestAWriterTakesNoRivalsRecordForItsOwn(t *testing.T) {
 	for _, c := range []struct {
 		others string // one after each line
 		stored bool   // the last line is, although its answer is 502
-		want   error
 	}{
-		{"ok ok", false, client.ErrUndecided}, {"a - - ok", false, client.ErrUndecided},
-		{"a b c", false, nil}, {"trim trim trim -", true, nil},
+		{"ok ok", false}, {"ok -", true}, {"a - - ok", false}, {"- ok", false}, {"a b c", false}, {"trim trim trim -", true},
 	} {
 		behind(t, habits{namesItself: true}, func(t *testing.T, p *proxy, stream func() *client.Stream) {
 			over, fails := p.transport(), false
@@ -181,11 +179,9 @@ func TestAWriterTakesNoRivalsRecordForItsOwn(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			if fails = true; c.want == nil {
-				records++
-			}
+			fails, records = true, records+1
 			err := errors.Join(w.Add(client.Text("ok")), w.Close())
-			if tail, _ := stream().Tail(t.Context()); !errors.Is(err, c.want) || tail.SeqNum != records {
+			if tail, _ := stream().Tail(t.Context()); err != nil || tail.SeqNum != records {
 				t.Errorf("%+v: %d records for %d, and the error %v", c, tail.SeqNum, records, err)
 			}
 		})

@@ -36,7 +36,7 @@ func TestAUsualRedirectInPlaceOfAnAcknowledgementRepeatsNoRecord(t *testing.T) {
 		}).Stream(basin, "s").Writer(t.Context())
 		_ = w.Add(client.Text("a")) // Close has the error.
 		err := w.Close()
-		if got := bodies(t, r.stream()); len(got) != 1 || !errors.Is(err, client.ErrUndecided) {
+		if got := bodies(t, r.stream()); len(got) != 1 || err != nil {
 			t.Errorf("%q are stored: %v", got, err)
 		}
 	})
@@ -49,10 +49,12 @@ func TestARedirectedAppendTellsAnothersRecordFromItsOwn(t *testing.T) {
 		for _, body := range []string{"equal", "other"} {
 			w := s.Writer(t.Context(), client.Match(0))
 			_ = w.Add(client.Text(body)) // Close has the error.
-			for _, err := range []error{w.Close(), errorOf(s.Append(t.Context(), client.Batch{Records: []client.Record{client.Text(body)}, Match: client.At(0)}))} {
-				if err == nil || errors.Is(err, client.ErrUndecided) != (body == "equal") {
-					t.Errorf("%s: %v", body, err)
-				}
+			if err := w.Close(); !errors.As(err, new(*client.Moved)) || errors.Is(err, client.ErrUndecided) {
+				t.Errorf("%s, by a Writer: %v", body, err)
+			}
+			_, err := s.Append(t.Context(), client.Batch{Records: []client.Record{client.Text(body)}, Match: client.At(0)})
+			if err == nil || errors.Is(err, client.ErrUndecided) != (body == "equal") {
+				t.Errorf("%s: %v", body, err)
 			}
 		}
 	})

@@ -89,7 +89,6 @@ type modelWriter struct {
 	sent    []string
 	// If both hold, it may end with ErrUndecided.
 	hasRival, mayLoseAnswer bool
-	hadRival                bool // That counts only for a batch that is stored, and so could be the rival's.
 }
 
 type modelReader struct {
@@ -212,7 +211,7 @@ func (s *proxySeed) flush(w *modelWriter) {
 		s.Fatalf("a writer must not stall: %s has %+v of %d records", w.prefix, w.Progress(), len(w.sent))
 	case err := <-flushed:
 		mayBeUndecided := errors.Is(err, client.ErrUndecided) && w.mayLoseAnswer
-		excused := mayBeUndecided && (s.token == appenderToken || w.hasRival || (w.hadRival && s.hasUnacknowledged(w)))
+		excused := mayBeUndecided && (s.token == appenderToken || w.hasRival)
 		if err != nil && !excused {
 			s.judgeStored() // A changed record is the worse violation.
 			s.Fatalf("a writer must go on: %s %v", w.prefix, err)
@@ -222,11 +221,6 @@ func (s *proxySeed) flush(w *modelWriter) {
 			s.pipe.hasRival = true // Its predecessor's batches may still arrive.
 		}
 	}
-}
-
-func (s *proxySeed) hasUnacknowledged(w *modelWriter) bool {
-	_, counts := s.judgeStored()
-	return uint64(counts[slices.Index(s.writers, w)]) > w.Progress().Records
 }
 
 func (s *proxySeed) append() { s.add(s.pipe); s.flush(s.pipe) }
@@ -259,7 +253,7 @@ func (s *proxySeed) outliveRival() {
 		s.flush(s.pipe)
 	}
 	s.pause()
-	s.pipe.hasRival, s.pipe.hadRival = false, true
+	s.pipe.hasRival = false
 }
 
 // equalLines has a writer and another producer append the same line to a stream of their own. Between the lines the
@@ -271,14 +265,11 @@ func (s *proxySeed) equalLines() {
 	s.must(other.Create(s.ctx, s2.StreamConfig{}))
 	w := s.connect(s.proxy.transport()).Stream(basin, name).Writer(s.ctx)
 	s.must(errors.Join(w.Add(line), w.Flush()))
-	ofOthers, hasRival := uint64(0), false
+	ofOthers := uint64(0)
 	for range 1 + s.Below("lines", 4) {
 		time.Sleep(2 * time.Second)
 		for _, by := range strings.Fields(steptest.Pick(s.Case, "others", "line", "trim", "", "trim line", "line trim")) {
 			record := map[string]client.Record{"line": line, "trim": {Record: s2.Command{Name: s2.Trim, First: 1}.Record()}}[by]
-			if by == "line" && !hasRival { // A writer can beware only of a producer that it has noticed.
-				record, hasRival = client.Text("first"), true
-			}
 			s.must(errorOf(other.Append(s.ctx, client.Batch{Records: []client.Record{record}})))
 			ofOthers++
 		}

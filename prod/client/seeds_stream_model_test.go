@@ -31,6 +31,9 @@ type oneStream struct {
 	hangsAtEnd bool // the response to an append session never ends
 
 	records    []s2.SequencedRecord
+	tags       map[uint64]uint64
+	epoch      uint64
+	late       [][]byte // batches that are still on their way
 	first      uint64
 	token      string
 	clock      uint64
@@ -39,6 +42,7 @@ type oneStream struct {
 	changed    chan struct{}
 
 	fates    []fate // of the next requests and batches
+	delays   []fate // of the next batches that would otherwise be appended
 	met      map[fate]int
 	appended []uint64            // the numbers of the records that requests have brought
 	singles  int                 // acknowledged appends outside sessions
@@ -59,13 +63,15 @@ const (
 	failsBefore fate = "fails without effect"
 	failsAfter  fate = "loses its answer"
 	isSilent    fate = "is never answered"
+	crashes     fate = "ends its epoch, and is late"
+	isLate      fate = "fails, and arrives later"
 )
 
 func newOneStream(c *steptest.Case) *oneStream {
 	return &oneStream{
 		Case: c, latency: steptest.Pick(c, "latency", time.Millisecond, 70*time.Millisecond), via: steptest.Pick(c, "via", "", "proxy", via.Value),
 		hangsAtEnd: c.Below("hangs at the end", 4) == 3,
-		generation: 1, changed: make(chan struct{}), met: map[fate]int{}, onBatch: func(*s2.ReadBatch) {},
+		generation: 1, epoch: 1, tags: map[uint64]uint64{}, changed: make(chan struct{}), met: map[fate]int{}, onBatch: func(*s2.ReadBatch) {},
 	}
 }
 
@@ -131,9 +137,35 @@ func (s *oneStream) attempt(ctx context.Context, effect func() ([]byte, error)) 
 		return nil, s2.Errorf(s2.CodeHotServer, "refused")
 	case isSilent:
 		<-ctx.Done()
-	case failsBefore, failsAfter:
+	case failsBefore, failsAfter, crashes, isLate:
 	}
 	return nil, s2.Errorf(s2.CodeUnavailable, "failed")
+}
+
+// delay takes a batch instead of append if its fate is to arrive after its request has failed.
+func (s *oneStream) delay(batch []byte) error {
+	if len(s.delays) == 0 {
+		return nil
+	}
+	next := s.delays[0]
+	s.delays = s.delays[1:]
+	if next == succeeds {
+		return nil
+	}
+	s.met[next]++
+	s.late = append(s.late, batch)
+	if next == crashes {
+		s.epoch++
+	}
+	return s2.Errorf(s2.CodeUnavailable, "failed")
+}
+
+// deliverLate lets the batches arrive that delay has taken.
+func (s *oneStream) deliverLate() {
+	for _, batch := range s.late {
+		_, _ = s.appendNow(batch) // Nobody waits for the answer.
+	}
+	s.late = nil
 }
 
 // RoundTrip answers as a server would.
@@ -161,6 +193,9 @@ func (s *oneStream) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, s2.Errorf(s2.CodeBadHeader, "another generation")
 		}
 		ask, err := s2.ParseRead(r.URL.Query())
+		if ask.Tags {
+			w.Header().Set(s2.EpochHeader, fmt.Sprint(s.epoch))
+		}
 		if err == nil {
 			ask.Start, err = ask.Begin(s.tail(), nil)
 		}
@@ -198,6 +233,13 @@ func (s *oneStream) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (s *oneStream) append(batch []byte) ([]byte, error) {
+	if err := s.delay(batch); err != nil {
+		return nil, err
+	}
+	return s.appendNow(batch)
+}
+
+func (s *oneStream) appendNow(batch []byte) ([]byte, error) {
 	in, err := s2.DecodeAppendInput(batch, s2.Encoding{Media: s2.Protobuf})
 	start := s.tail()
 	switch {
@@ -205,9 +247,10 @@ func (s *oneStream) append(batch []byte) ([]byte, error) {
 		return nil, err
 	case in.FencingToken != nil && *in.FencingToken != s.token:
 		return nil, &s2.FencingTokenMismatch{}
-	case in.MatchSeqNum != nil && *in.MatchSeqNum != start.SeqNum:
+	case in.MatchSeqNum != nil && *in.MatchSeqNum != start.SeqNum, in.Epoch != 0 && in.Epoch != s.epoch:
 		return nil, &s2.SeqNumMismatch{Next: start.SeqNum}
 	}
+	s.tags[start.SeqNum] = in.Tag
 	for _, r := range in.Records {
 		s.appended = append(s.appended, s.tail().SeqNum)
 		s.store(r.Record)
@@ -242,6 +285,9 @@ func writeFrame(to io.Writer, message []byte) error {
 // nextBatch takes up to two records off a read.
 func (s *oneStream) nextBatch(ask *s2.Read) *s2.ReadBatch {
 	b := &s2.ReadBatch{}
+	if ask.Tags {
+		b.Tags = s.tags
+	}
 	for ask.Start = max(ask.Start, s.first); ask.Start < s.tail().SeqNum && *ask.Count > 0 && len(b.Records) < 2; ask.Start++ {
 		if s.damage.affects(ask.Start) {
 			break

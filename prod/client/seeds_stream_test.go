@@ -158,11 +158,13 @@ func TestSeedsOfAWriterAmongRivals(t *testing.T) {
 				if c.Below("faults", 2) == 1 {
 					s.drawFates()
 				}
+				s.delays = append(s.delays, steptest.Pick(c, "delay", succeeds, succeeds, crashes, crashes, isLate))
 				s.interfere(steptest.Pick(c, "after", kinds...))
 				s.add(steptest.Pick(c, "records", 1, 1, 3))
 			})
 			time.Sleep(steptest.Pick(c, "for", 2*time.Second, 2*time.Second, 0, 100*time.Millisecond, 70*time.Second))
 		})
+		c.Step("deliver late", 2, s.deliverLate)
 		c.Step("interfere", 1, func() { s.interfere(steptest.Pick(c, "by", append(slices.Clip(kinds), "another token")...)) })
 		c.Run(func() {
 			s.judgeProgress()
@@ -187,14 +189,14 @@ type rivalledWriter struct {
 	equalBodies bool
 
 	// Of the current Writer.
-	w         *client.Writer
-	added     int
-	others    []string // what they have appended
-	otherData uint64   // the number of their first record of data after one of the Writer's; 0: none
+	w        *client.Writer
+	added    int
+	others   []string // what they have appended
+	hindered bool     // reads were refused, records were trimmed, or another's equal record has no tag
 }
 
 func (s *rivalledWriter) begin() {
-	s.added, s.others, s.otherData, s.appended, s.met = 0, nil, 0, nil, map[fate]int{}
+	s.added, s.others, s.hindered, s.appended, s.met = 0, nil, false, nil, map[fate]int{}
 	s.singles, s.readableAt = 0, time.Time{}
 	s.w = s.connect().Writer(s.Context(), client.Fence(s.token))
 }
@@ -223,17 +225,17 @@ func (s *rivalledWriter) interfere(kind string) {
 		record = s2.Command{Name: s2.Fence, Token: s.token}.Record()
 	case "trim":
 		s.first = steptest.Pick(s.Case, "first", s.first, s.first, s.tail().SeqNum)
-		record = s2.Command{Name: s2.Trim, First: s.first}.Record()
+		record, s.hindered = s2.Command{Name: s2.Trim, First: s.first}.Record(), true
 	case "data":
-		record = client.Text("another's").Record
-		if s.otherData == 0 && len(s.appended) > 0 {
-			s.otherData = s.tail().SeqNum
-			if s.Below("unreadable", 2) == 1 {
-				s.refuseReads()
-			}
+		record = s.record(len(s.appended)).Record
+		if s.Below("another's has a tag", 4) > 0 {
+			s.tags[s.tail().SeqNum] = 1
+		} else {
+			s.hindered = true
 		}
-		if s.otherData > 0 && s.w.Progress().End.SeqNum > s.otherData { // A Writer can beware only of a producer that it has met.
-			record = s.record(len(s.appended)).Record
+		if s.Below("unreadable", 8) == 7 {
+			s.refuseReads()
+			s.hindered = true
 		}
 	}
 	s.others = append(s.others, kind)
@@ -257,19 +259,21 @@ func (s *rivalledWriter) judgeSessions() {
 }
 
 func (s *rivalledWriter) judgeEnd(err error) {
+	s.deliverLate()
 	s.judgeProgress()
 	for i, n := range s.appended {
 		if !bytes.Equal(s.records[n].Body, s.record(i).Body) {
 			s.Errorf("records must be stored once and in order: %q is in place %d", s.records[n].Body, i)
 		}
 	}
-	lostAnswer := s.met[failsBefore]+s.met[failsAfter]+s.met[isSilent] > 0
+	mayStillLand := s.met[failsBefore]+s.met[failsAfter]+s.met[isSilent]+s.met[isLate] > 0 // in an epoch that goes on
+	mayNotKnow := mayStillLand || (s.met[crashes] > 0 && s.hindered)
 	alone := len(s.others) == 0 || (slices.Equal(s.others, []string{"fence"}) && s.met[isSilent] == 0)
 	switch p := s.w.Progress(); {
 	case uint64(len(s.appended)) > p.Records+p.Undecided:
 		s.Errorf("each stored record must be acknowledged or undecided: %+v, but the Writer's are %v (%v)", p, s.appended, err)
 	case err == nil && p.Records == uint64(s.added):
-	case errors.Is(err, client.ErrUndecided) && lostAnswer && !alone:
+	case errors.Is(err, client.ErrUndecided) && mayNotKnow && !alone:
 	case errors.As(err, new(*client.Fenced)) && slices.Contains(s.others, "another token"):
 	default:
 		s.Errorf("a Writer must store all records unless others prevent it: %+v of %d, beside %q (%v)", p, s.added, s.others, err)

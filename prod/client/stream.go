@@ -195,7 +195,7 @@ func (s *Stream) Append(ctx context.Context, b Batch) (s2.AppendAck, error) {
 		case (a.count > 0 || isUndecided(err)) && errors.As(err, &moved) && moved.Next > *b.Match:
 			// An earlier attempt may have moved the stream. If the same records stand there, they
 			// may be this client's, or those of another who wanted the same.
-			if _, _, same, bad := s.stands(ctx, in); same || bad != nil {
+			if same, bad := s.stands(ctx, in); same || bad != nil {
 				return ack, fmt.Errorf("%w: %w", ErrUndecided, err)
 			}
 			return ack, moved
@@ -242,41 +242,36 @@ func decodeAck(answer *http.Response, body []byte, in *s2.AppendInput) (s2.Appen
 	return ack, nil
 }
 
-// stands reports whether the records of a batch stand where it expected to be. first is the
-// position of the first one, end the sequence number after the last one and its timestamp. If the
+// stands reports whether records equal to those of a batch stand where it expected to be. If the
 // place was trimmed meanwhile, nobody knows: ErrUndecided.
-func (s *Stream) stands(ctx context.Context, in *s2.AppendInput) (first, end s2.Position, same bool, err error) {
-	first, end, same, err = s.compare(ctx, in)
+func (s *Stream) stands(ctx context.Context, in *s2.AppendInput) (same bool, err error) {
+	same, err = s.compare(ctx, in)
 	if errors.Is(err, errTrimmed) { // Or a late batch has come in between the read and the tail.
 		return s.compare(ctx, in)
 	}
-	return first, end, same, err
+	return same, err
 }
 
 // compare is one attempt of stands.
-func (s *Stream) compare(ctx context.Context, in *s2.AppendInput) (first, end s2.Position, same bool, err error) {
+func (s *Stream) compare(ctx context.Context, in *s2.AppendInput) (same bool, err error) {
 	want, next := in.Records, *in.MatchSeqNum
 	for r, err := range s.Read(ctx, From(next), Count(uint64(len(want)))) {
 		if err == nil && r.SeqNum != next {
 			err = errTrimmed
 		}
 		if err != nil || !sameRecord(&r.Record, &want[0].Record) {
-			return first, end, false, err
-		}
-		if next == *in.MatchSeqNum {
-			first = r.Position
+			return false, err
 		}
 		want, next = want[1:], next+1
-		end = s2.Position{SeqNum: next, Timestamp: r.Timestamp}
 	}
 	if len(want) < len(in.Records) {
-		return first, end, len(want) == 0, nil
+		return len(want) == 0, nil
 	}
 	tail, err := s.Tail(ctx)
 	if err == nil && tail.SeqNum > next {
 		err = errTrimmed
 	}
-	return first, end, false, err
+	return false, err
 }
 
 var errTrimmed = fmt.Errorf("%w: the stream was trimmed at their position", ErrUndecided)

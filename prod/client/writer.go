@@ -16,11 +16,17 @@ const maxUnacked = 16 << 20
 // calm is the time after which another's append no longer suggests that more will follow.
 const calm = time.Second
 
+// staleAfter is the pause after which a Writer among others expects a number again. The refusal tells it the tail, so
+// that it need not search all that they have appended meanwhile for a batch whose answer is lost.
+const staleAfter = 10 * time.Second
+
 // Writer appends many records. The first goes at once; while some are on their way, it gathers
-// others into batches. A Writer that is the only one of its stream goes on where it was cut off,
-// and no record is lost or in twice. Once others have appended data as well, an answer that is lost
-// can end the Writer with ErrUndecided. It knows its own records by what is in them: if several append
-// to one stream, let no record of one be like a record of another.
+// others into batches. It goes on where it was cut off, and no record is lost or in twice.
+//
+// Each batch has a random tag. If an answer is lost, the Writer reads the stream to look for that tag, and sends the
+// batch again only if the first attempt can no longer be appended. If it cannot find that out, it ends with
+// ErrUndecided: if its token may not read, if the records were trimmed, or if others append too and the batch may still
+// be on its way to a leader that has not stopped.
 //
 // Behind an HTTP proxy that names itself, a Writer sends one batch at a time, unless the
 // proxy adds the header Nova-Full-Duplex: true. It also does so where sessions stall. Behind a proxy
@@ -33,7 +39,6 @@ type Writer struct {
 	// Only run uses these.
 	stalled      bool  // the last session has stalled, and no batch has passed since
 	stallsBefore int64 // route.stalls when that session began
-	shared       bool  // another may have appended data, and not only trims and fences
 
 	mu      sync.Mutex
 	changed *sync.Cond
@@ -47,6 +52,7 @@ type Writer struct {
 	known   bool      // next is known
 	next    uint64    // the sequence number that queue[0] expects
 	others  bool      // others keep appending as well: no batch expects a number
+	bound   binding   // of the batches that expect no number
 	rivalAt time.Time // when another's append was last noticed
 	alone   bool      // none was noticed with or after the last acknowledgement
 	strict  bool      // the first batch must get the number, whoever else appends
@@ -114,7 +120,7 @@ func (w *Writer) Add(r Record) error {
 		last = w.queue[len(w.queue)-1]
 	}
 	if last == nil || last.risk || len(last.in.Records) == s2.MaxBatchRecords || last.size+size > s2.MaxBatchSize {
-		last = &piece{in: s2.AppendInput{FencingToken: w.token}}
+		last = &piece{in: s2.AppendInput{FencingToken: w.token, Tag: newTag()}}
 		w.queue = append(w.queue, last)
 	}
 	last.in.Records, last.size, w.size = append(last.in.Records, r), last.size+size, w.size+size
@@ -242,20 +248,20 @@ func (w *Writer) take() *s2.AppendInput {
 			return nil
 		case waiting > 0 && !w.renewAt.IsZero() && time.Now().After(w.renewAt):
 			return nil
-		case w.others && w.alone && time.Since(w.rivalAt) > calm:
+		case w.others && w.alone && time.Since(w.rivalAt) > calm, w.others && time.Since(w.rivalAt) > staleAfter:
 			if w.sent == 0 { // The batches on their way expect no number, and so could not be sent again.
 				w.others = false
 				continue
 			}
 		case waiting > 1 || waiting == 1 && (w.sent == 0 || w.closed || len(w.queue[w.sent].in.Records) == s2.MaxBatchRecords):
 			in := &w.queue[w.sent].in
-			in.MatchSeqNum = nil
+			in.MatchSeqNum, in.Epoch = nil, w.bound.epoch
 			if !w.others {
 				expected := w.next
 				for _, p := range w.queue[:w.sent] {
 					expected += uint64(len(p.in.Records))
 				}
-				in.MatchSeqNum = &expected
+				in.MatchSeqNum, in.Epoch = &expected, 0
 			}
 			if w.sent == 0 {
 				w.heard = time.Now()
@@ -280,7 +286,7 @@ func (w *Writer) acked(first, end s2.Position) {
 	w.queue, w.sent, w.size = w.queue[1:], max(w.sent-1, 0), w.size-p.size
 	w.alone = first.SeqNum == w.next
 	if !w.alone {
-		w.rivalAt, w.shared = time.Now(), true
+		w.rivalAt = time.Now()
 	}
 	w.next, w.strict, w.onlyOne, w.heard = end.SeqNum, false, false, time.Now()
 	w.changed.Broadcast()
@@ -302,69 +308,6 @@ func retimed(records []Record, first, last uint64) (n uint64) {
 		floor = max(floor, min(*r.Timestamp, last))
 	}
 	return n
-}
-
-// settle decides how to go on after a session. Without an error the next one begins at once.
-func (w *Writer) settle(err error) (_ error, hopeless bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	// After a usual redirect, and no lost answer, equal records are more likely another's than the Writer's own.
-	redirected, _ := errors.AsType[afterRedirect](err)
-	mayBeAnothers := w.shared || (redirected.asUsual && !w.queue[0].risk)
-	if err != nil && isUndecided(err) {
-		for _, p := range w.queue[:w.sent] {
-			p.risk = true
-		}
-	}
-	var moved *Moved
-	if !errors.As(err, &moved) {
-		return err, w.others && len(w.queue) > 0 && w.queue[0].risk
-	}
-	if w.queue[0].risk {
-		w.mu.Unlock()
-		in, bad := w.recover(mayBeAnothers)
-		w.mu.Lock()
-		if bad != nil || in {
-			return bad, errors.Is(bad, ErrUndecided)
-		}
-		for _, p := range w.queue { // Another's records have the place of the first one. So no later one is in.
-			p.risk = false
-		}
-	}
-	if w.strict {
-		return err, true
-	}
-	expected := w.next
-	w.mu.Unlock()
-	w.shared = w.shared || !w.s.hasOnlyCommands(w.ctx, expected, moved.Next)
-	w.mu.Lock()
-	// A single append of another, such as a trim, is no reason to give up safe retries.
-	w.others = !w.alone || time.Since(w.rivalAt) <= calm
-	w.next, w.alone, w.rivalAt = moved.Next, false, time.Now()
-	return nil, false
-}
-
-// recover finds out which batches are in of those whose answers were lost. Each could only get
-// the sequence number that it expected.
-func (w *Writer) recover(mayBeAnothers bool) (some bool, err error) {
-	for ; ; some = true {
-		w.mu.Lock()
-		if len(w.queue) == 0 || !w.queue[0].risk {
-			w.mu.Unlock()
-			return some, nil
-		}
-		in := w.queue[0].in
-		in.MatchSeqNum = new(w.next)
-		w.mu.Unlock()
-		first, end, same, err := w.s.stands(w.ctx, &in)
-		if err != nil || !same {
-			return some, err
-		}
-		if mayBeAnothers {
-			return some, errMayBeAnothers
-		}
-		w.acked(first, end)
-	}
 }
 
 // fail ends the Writer with an error.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -32,12 +33,12 @@ func TestALateBatchIsNotTakenForATrim(t *testing.T) {
 	if err := s.Create(t.Context(), s2.StreamConfig{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, same, err := s.stands(t.Context(), &s2.AppendInput{Records: []Record{Text("late")}, MatchSeqNum: At(0)}); !same || err != nil {
+	if same, err := s.stands(t.Context(), &s2.AppendInput{Records: []Record{Text("late")}, MatchSeqNum: At(0)}); !same || err != nil {
 		t.Errorf("the batch is found: %t, %v", same, err)
 	}
 }
 
-// What may be in is compared with what stands in the stream: so it has to stay what was sent.
+// A tag stands for the records that were sent with it.
 func TestABatchThatMayBeInDoesNotGrow(t *testing.T) {
 	sent := Text("a")
 	w := &Writer{queue: []*piece{{in: s2.AppendInput{Records: []Record{sent}}, size: sent.MeteredSize(), risk: true}}}
@@ -49,5 +50,26 @@ func TestABatchThatMayBeInDoesNotGrow(t *testing.T) {
 	}
 	if len(w.queue) != 2 || len(w.queue[0].in.Records) != 1 || len(w.queue[1].in.Records) != 2 {
 		t.Errorf("%d batches wait, and the one that was sent has %d records", len(w.queue), len(w.queue[0].in.Records))
+	}
+}
+
+// A server that stores no tags may have the batch, so equal records without one decide nothing.
+func TestEqualRecordsWithoutATagLeaveABatchUndecided(t *testing.T) {
+	server := httptest.NewServer(api.New(api.Config{Service: memory.New(DefaultBasin)}))
+	defer server.Close()
+	c, err := New(server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := c.Stream(DefaultBasin, "x")
+	err = s.Create(t.Context(), s2.StreamConfig{})
+	if _, failure := s.Append(t.Context(), Batch{Records: []Record{Text("a")}}); err != nil || failure != nil {
+		t.Fatal(err, failure)
+	}
+	for body, want := range map[string]error{"a": errMayBeOwn, "b": nil} {
+		w := &Writer{s: s, ctx: t.Context(), queue: []*piece{{in: s2.AppendInput{Records: []Record{Text(body)}, Tag: 1}, risk: true}}}
+		if displaced, err := w.recoverMatched(); !errors.Is(err, want) || displaced != (want == nil) {
+			t.Errorf("%s: displaced: %t, %v", body, displaced, err)
+		}
 	}
 }

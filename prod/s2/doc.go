@@ -31,6 +31,7 @@
 //	record, command, message   records, what is appended, what is read
 //	raw, cost                  records whose headers stay encoded, and what decoding the others takes
 //	json, protobuf             how these are written
+//	tag                        how a producer recognises its own batch, which S2 lacks
 //	line                       records on lines, for curl
 //	encoding, compression      what a request's headers say of its body and its answer
 //	body                       a request's body, unpacked

@@ -8,6 +8,7 @@ import "math"
 type Gatherer struct {
 	count, bytes uint64 // what the bounds still allow
 	until        *uint64
+	tags         bool    // the read asks for them
 	ended        bool    // a record was beyond the bounds
 	had          EventID // including what the current batch holds
 
@@ -24,7 +25,7 @@ func (r Read) Gather() *Gatherer {
 		}
 		return *bound - min(had, *bound)
 	}
-	return &Gatherer{count: left(r.Count, r.had.Count), bytes: left(r.Bytes, r.had.Bytes), until: r.Until, had: r.had}
+	return &Gatherer{count: left(r.Count, r.had.Count), bytes: left(r.Bytes, r.had.Bytes), until: r.Until, tags: r.Tags, had: r.had}
 }
 
 // Add takes the next record. It does not if the batch is full: take the batch then,
@@ -38,6 +39,9 @@ func (g *Gatherer) Add(r RawRecord) bool {
 	proto := bytesSize(r.protoSize())
 	if n := len(g.batch.Records); n > 0 && (n == MaxBatchRecords || g.size+size > MaxBatchSize || g.proto+proto > maxRecordProto) {
 		return false
+	}
+	if !g.tags {
+		r.Tag = 0
 	}
 	g.batch.Records = append(g.batch.Records, r)
 	g.size, g.proto = g.size+size, g.proto+proto

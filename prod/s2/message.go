@@ -17,6 +17,10 @@ type AppendInput struct {
 	MatchSeqNum  *uint64 // what the first record's sequence number must be; nil: any
 	FencingToken *string // what the stream's fencing token must be; nil: any
 	Skip         uint32  // see SkipHeader, which carries it
+
+	// Only Nova knows these, and only in protobuf: see EpochHeader.
+	Tag   uint64 // is stored with the batch, so that its sender can recognise it; 0: none
+	Epoch uint64 // the only one in which the batch may be appended; 0: any
 }
 
 // AppendAck says where a batch stands.
@@ -31,6 +35,8 @@ type AppendAck struct {
 type ReadBatch struct {
 	Records []SequencedRecord
 	Tail    *Position // where the stream ends, when the read has come so far
+	// Tags has AppendInput.Tag by the sequence number of each batch's first record, if the read has asked for that.
+	Tags map[uint64]uint64
 }
 
 // Tail answers the question where a stream ends.

@@ -21,15 +21,20 @@ const (
 // its sender meant something by it. Unknown fields are passed over, as is usual in
 // protobuf.
 func decodeFields(message []byte, types []protowire.Type, f func(field int, n uint64, b []byte) error) error {
+	return decodeFieldsFrom(1, message, types, f)
+}
+
+// decodeFieldsFrom is decodeFields for the fields from another number on.
+func decodeFieldsFrom(first protowire.Number, message []byte, types []protowire.Type, f func(field int, n uint64, b []byte) error) error {
 	for len(message) > 0 {
 		field, typ, size := protowire.ConsumeTag(message)
 		if size < 0 {
 			return protowire.ParseError(size)
 		}
 		message = message[size:]
-		known := int(field) <= len(types)
-		if known && typ != types[field-1] {
-			return fmt.Errorf("field %d has wire type %d, not %d", field, typ, types[field-1])
+		known := field >= first && int(field-first) < len(types)
+		if known && typ != types[field-first] {
+			return fmt.Errorf("field %d has wire type %d, not %d", field, typ, types[field-first])
 		}
 		var n uint64
 		var b []byte

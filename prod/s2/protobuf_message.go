@@ -15,6 +15,9 @@ func (in *AppendInput) decodeProto(message []byte) error {
 		return Errorf(CodeInvalid, "%v", errTooManyRecords)
 	}
 	in.Records = make([]AppendRecord, 0, n)
+	if err := in.decodeOwnFields(message); err != nil {
+		return err
+	}
 	return decodeFields(message, appendInputFields, func(field int, n uint64, b []byte) error {
 		switch field {
 		case 1:
@@ -34,7 +37,7 @@ func (in *AppendInput) decodeProto(message []byte) error {
 
 // EncodeProto returns the batch as a protobuf message.
 func (in *AppendInput) EncodeProto() []byte {
-	const most = 64 // bytes of the two conditions
+	const most = 88 // bytes of the conditions and the tag
 	size := most
 	for i := range in.Records {
 		size += bytesSize(in.Records[i].protoSize())
@@ -50,7 +53,7 @@ func (in *AppendInput) EncodeProto() []byte {
 	if in.FencingToken != nil {
 		dst = appendBytes(dst, 3, []byte(*in.FencingToken))
 	}
-	return dst
+	return in.appendOwnFields(dst)
 }
 
 var appendAckFields = []protowire.Type{wireBytes, wireBytes, wireBytes}
@@ -92,6 +95,9 @@ func DecodeReadBatch(message []byte) (ReadBatch, error) {
 		}
 		return batch.Tail.decodeProto(b)
 	})
+	if err == nil {
+		err = batch.decodeTags(message)
+	}
 	return batch, protoError("a batch of records", err)
 }
 
@@ -107,6 +113,7 @@ func (b *RawBatch) protoSize() int {
 }
 
 func (b *RawBatch) appendProto(dst []byte) []byte {
+	dst = b.appendTags(dst)
 	for i := range b.Records {
 		r := &b.Records[i]
 		dst = r.appendProto(appendLength(dst, 1, r.protoSize()))

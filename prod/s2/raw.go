@@ -11,6 +11,7 @@ type RawRecord struct {
 	Position
 	Headers RawHeaders
 	Body    []byte
+	Tag     uint64 // of the batch that begins with this record; 0: none
 }
 
 // RawBatch is a ReadBatch of raw records.
@@ -124,6 +125,7 @@ func (b *ReadBatch) Raw() *RawBatch {
 	raw := &RawBatch{Records: make([]RawRecord, len(b.Records)), Tail: b.Tail}
 	for i := range b.Records {
 		raw.Records[i] = b.Records[i].Raw()
+		raw.Records[i].Tag = b.Tags[b.Records[i].SeqNum]
 	}
 	return raw
 }

@@ -22,6 +22,7 @@ type Read struct {
 	From  From
 	Start uint64
 	Clamp bool // a start beyond the tail means the tail
+	Tags  bool // the answer has ReadBatch.Tags and EpochHeader
 
 	Count *uint64        // records; nil: no bound, as with the next three
 	Bytes *uint64        // metered bytes
@@ -39,7 +40,7 @@ var startFields = []struct {
 // ParseRead reads the query of a read.
 func ParseRead(query url.Values) (Read, error) {
 	q := queryReader{query: query}
-	r := Read{Clamp: q.truth("clamp"), Count: q.number("count", 64), Bytes: q.number("bytes", 64), Until: q.number("until", 64)}
+	r := Read{Clamp: q.truth("clamp"), Tags: q.truth("tags"), Count: q.number("count", 64), Bytes: q.number("bytes", 64), Until: q.number("until", 64)}
 	if seconds := q.number("wait", 32); seconds != nil {
 		r.Wait = new(time.Duration(*seconds) * time.Second)
 	}
@@ -79,6 +80,9 @@ func (r Read) Query() url.Values {
 	}
 	if r.Clamp {
 		q.Set("clamp", "true")
+	}
+	if r.Tags {
+		q.Set("tags", "true")
 	}
 	return q
 }

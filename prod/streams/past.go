@@ -70,6 +70,9 @@ func (s *pastStream) Keep()                                 {}
 func (s *pastStream) Close()                                {}
 func (s *pastStream) Appender(context.Context) api.Appender { return s }
 
+// Epoch is 0, because the stream takes no appends.
+func (s *pastStream) Epoch(context.Context) (uint64, error) { return 0, nil }
+
 // Add refuses, with the fencing token: that is how a copy asks for it.
 func (s *pastStream) Add(context.Context, *s2.AppendInput) (api.Promise, error) {
 	return nil, &s2.FencingTokenMismatch{Token: s.end.Token}

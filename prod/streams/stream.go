@@ -315,7 +315,8 @@ func (a *appender) again(ctx context.Context, batch ingest.Batch, refused error)
 
 // batch is a batch with the timestamps that the stream's configuration gives it.
 func (a *appender) batch(in *s2.AppendInput) (ingest.Batch, error) {
-	b := ingest.Batch{Records: make([]s2.SequencedRecord, len(in.Records)), Skip: in.Skip}
+	b := ingest.Batch{Records: make([]s2.SequencedRecord, len(in.Records)), Skip: in.Skip, Tag: in.Tag}
+	b.Condition.Epoch = in.Epoch
 	if in.MatchSeqNum != nil {
 		b.Condition.HasNext, b.Condition.Next = true, *in.MatchSeqNum
 	}

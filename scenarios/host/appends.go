@@ -96,7 +96,16 @@ func (u *user) newBatch(t *topic, previous *sentBatch) (b *sentBatch) {
 	for more := u.oneIn(12); more; more = u.oneIn(3) {
 		in.Records = slices.Insert(in.Records, 1+u.rng.IntN(len(in.Records)), u.drawCommand(t, end))
 	}
-	u.r.s.locked(func() { b = u.r.told.sends(in, previous) })
+	if u.oneIn(4) {
+		in.Tag = u.rng.Uint64()
+	}
+	namesEpoch := u.oneIn(8) && len(u.r.shape.disasters) == 0 // The ledger does not see the claims of a second metastore.
+	u.r.s.locked(func() {
+		b = u.r.told.sends(in, previous)
+		if id := u.r.told.idOf(t); namesEpoch && id != 0 {
+			b.epochOf, b.Epoch = id, u.r.told.stream(id).epoch
+		}
+	})
 	return b
 }
 
@@ -141,7 +150,7 @@ func (u *user) appendBatch(t *topic) { u.sendBatch(t, u.newBatch(t, nil), nil) }
 func (u *user) sendBatch(t *topic, b *sentBatch, to *node) *exchange {
 	body, media, format := b.EncodeProto(), s2.Protobuf, ""
 	switch {
-	case u.oneIn(2):
+	case b.Tag != 0, b.Epoch != 0, u.oneIn(2):
 	case u.oneIn(2) || slices.ContainsFunc(b.Records, isBinary):
 		body, media, format = encodeBatch[[]byte](b), s2.JSON, "base64"
 	default:

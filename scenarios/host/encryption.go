@@ -81,6 +81,12 @@ func (l *ledger) decodeChunk(stream uint64, chunk string) (stamps []uint64, bodi
 		n, _ := binary.ReadUvarint(rest) // A short chunk fails to decrypt.
 		return int(n)
 	}
+	if hasTags := chunk[0] == 3; hasTags {
+		for range number() {
+			number()
+			rest.Next(8)
+		}
+	}
 	for stamp := uint64(0); rest.Len() > 0; {
 		stamp += uint64(number())
 		headers := number()

@@ -49,6 +49,7 @@ type sentBatch struct {
 	told     error     // why it is refused
 	ackedAt  time.Time // or zero
 	places   []place
+	epochOf  uint64 // the stream whose epoch it names, if it names one
 }
 
 // fate is what the sender of a batch was told.
@@ -78,6 +79,7 @@ type place struct {
 
 // journey is what is known of one stream.
 type journey struct {
+	epoch    uint64             // that its writer record names
 	places   map[uint64][]place // by sequence number
 	absorbed []format.Writer    // each value of the writer record that has moved its end
 	answers  []answer
@@ -155,6 +157,9 @@ func (l *ledger) noteAbsorb(key, val string) {
 		return
 	}
 	id, badKey := keys.ParseWriter(key)
+	if w, err := format.DecodeWriter(val); err == nil && badKey == nil {
+		l.stream(id).epoch = w.Epoch
+	}
 	if w, err := format.DecodeWriter(val); err == nil && badKey == nil && w.End > l.stream(id).absorbedEnd() {
 		l.stream(id).absorbed = append(l.stream(id).absorbed, w)
 	}
@@ -194,6 +199,9 @@ func (l *ledger) noteSlot(c *world.Change) {
 				return
 			}
 			p.batch = l.batches[id-1]
+			if only := p.batch.Epoch; only != 0 && only != epoch {
+				l.sayf("slot %s has batch %d, which only epoch %d may take", c.Key, id, only)
+			}
 			p.stamps = stamps[i : i+len(p.batch.Records)]
 			p.batch.places = append(p.batch.places, p)
 			l.stream(f.Stream).places[p.first] = append(l.stream(f.Stream).places[p.first], p)

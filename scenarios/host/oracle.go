@@ -272,6 +272,11 @@ func mismatchAnswer(b *sentBatch, err error) (_ answer, ok bool) {
 		shows:   fmt.Sprintf("batch %d is refused: %v", b.id, err),
 		reaches: cmp.Or(moved, &s2.SeqNumMismatch{}).Next,
 		judge: func(ref *reference, a answer) error {
+			epochHasEnded := b.Epoch != 0 && (ref.id != b.epochOf || ref.l.stream(ref.id).epoch != b.Epoch)
+			endsAsTold := func(s model.State) bool { return moved != nil && moved.Next == s.Next }
+			if epochHasEnded && slices.ContainsFunc(ref.states(a.window), endsAsTold) {
+				return nil
+			}
 			if states := ref.states(a.window); !slices.ContainsFunc(states, explains) {
 				return fmt.Errorf("%w: the model says so in none of %v", err, states)
 			}

@@ -24,6 +24,7 @@ type reading struct {
 	ended   time.Time
 	records []s2.SequencedRecord // of text: only bodies
 	arrived []time.Time          // of each record
+	tags    []uint64             // of each record
 	tails   []s2.Position
 	err     error
 
@@ -73,12 +74,27 @@ func (d *reading) needsARecord() bool {
 
 func (d *reading) isUnary() bool { return d.media == s2.JSON || d.media == s2.Protobuf }
 
+// judgeTags requires that a read which asks for tags gets that of each batch with its first record, and that no read gets another.
+func (d *reading) judgeTags(ref *reference) error {
+	for i, tag := range d.tags {
+		n, want := d.records[i].SeqNum, uint64(0)
+		isKnown := d.ask.Tags && n < uint64(len(ref.sources))
+		if isKnown && (n == 0 || ref.sources[n-1] != ref.sources[n]) {
+			want = ref.sources[n].Tag
+		}
+		if tag != want {
+			return fmt.Errorf("record %d has the tag %d instead of %d", n, tag, want)
+		}
+	}
+	return nil
+}
+
 // judge requires a state of the model in which the read, begun there, brings what it has brought.
 func (d *reading) judge(ref *reference, a answer) error {
 	if d.oversized {
 		return errors.New("a batch has over 1000 records, or over 1 MiB")
 	}
-	if err := cmp.Or(d.fell, d.judgeWait()); err != nil {
+	if err := cmp.Or(d.fell, d.judgeWait(), d.judgeTags(ref)); err != nil {
 		return err
 	}
 	for _, tail := range d.tails {

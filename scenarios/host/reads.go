@@ -98,7 +98,7 @@ func (u *user) follow(t *topic) {
 
 // readPages reads a few pages in a row, so that the star reads ahead.
 func (u *user) readPages(t *topic) {
-	ask, star := s2.Read{From: s2.FromSeqNum, Count: new(2 + u.rng.Uint64N(4))}, u.anyStar()
+	ask, star := s2.Read{From: s2.FromSeqNum, Count: new(2 + u.rng.Uint64N(4)), Tags: u.oneIn(2)}, u.anyStar()
 	for range 5 {
 		d := u.read(t, star, ask, s2.Protobuf)
 		if len(d.records) == 0 {
@@ -185,7 +185,7 @@ func (d *reading) take(b s2.ReadBatch) {
 	before := d.event.Bytes
 	for _, r := range b.Records {
 		d.event = s2.EventID{SeqNum: r.SeqNum, Count: d.event.Count + 1, Bytes: d.event.Bytes + uint64(meteredSize(r.Record))}
-		d.records, d.arrived = append(d.records, r), append(d.arrived, time.Now())
+		d.records, d.arrived, d.tags = append(d.records, r), append(d.arrived, time.Now()), append(d.tags, b.Tags[r.SeqNum])
 	}
 	d.oversized = d.oversized || len(b.Records) > 1000 || d.event.Bytes-before > 1<<20
 	if n := len(b.Records); n > 0 && d.media != s2.Text {

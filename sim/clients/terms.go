@@ -36,6 +36,11 @@ func (w *Workload) terms(s *sim.Sim, st *streamState, count uint32) (x serve.Ter
 	if t.Choose(4) == 3 {
 		x.Condition.HasToken, x.Condition.Token = true, tokenOrEdge(s, st.token)
 	}
+	if s.Options.EpochConditions && !x.Condition.HasNext && t.Choose(2) == 1 { // As a producer among others sends it.
+		row, _ := s.World.Meta.Lookup(keys.Writer(st.id))
+		writer, _ := format.DecodeWriter(row.Val) // Without one, any epoch will do.
+		x.Condition.Epoch = writer.Epoch
+	}
 	// Any record can be a command, and several of one chunk.
 	for next := uint32(0); next < count && t.Chance(1+len(x.Orders), 4); next++ {
 		next = orEdge(s, 2, next, count-1, next+(count-next)/2)

@@ -43,6 +43,9 @@ func parseTerm(text string, t *serve.Terms) (ok bool) {
 	case "token":
 		t.Condition.HasToken, t.Condition.Token = true, value
 		return true
+	case "epoch":
+		t.Condition.Epoch = n
+		return err == nil
 	case "session":
 		t.Session = n
 		return err == nil

@@ -105,7 +105,7 @@ func (s *stream) append(in *s2.AppendInput) (s2.AppendAck, error) {
 	if in.FencingToken != nil && *in.FencingToken != s.token {
 		return s2.AppendAck{}, &s2.FencingTokenMismatch{Token: s.token}
 	}
-	if in.MatchSeqNum != nil && *in.MatchSeqNum != old.SeqNum {
+	if (in.MatchSeqNum != nil && *in.MatchSeqNum != old.SeqNum) || (in.Epoch != 0 && in.Epoch != onlyEpoch) {
 		return s2.AppendAck{}, &s2.SeqNumMismatch{Next: old.SeqNum}
 	}
 	records, last := s.records, old.Timestamp
@@ -117,6 +117,7 @@ func (s *stream) append(in *s2.AppendInput) (s2.AppendAck, error) {
 		stored := s2.SequencedRecord{Position: s2.Position{SeqNum: uint64(len(records)), Timestamp: last}, Record: r.Record}
 		records = append(records, stored.Raw())
 	}
+	records[old.SeqNum].Tag = in.Tag
 	s.records = records
 	for _, r := range records[old.SeqNum:] {
 		switch c, _ := r.Command(); c.Name {
@@ -162,6 +163,11 @@ func (o *open) Expect(_, _ uint64)      {}
 func (o *open) Config() s2.StreamConfig { return s2.StreamConfig{} }
 func (o *open) LastBatch() func() bool  { return func() bool { return false } }
 func (o *open) Cipher() string          { return valueOf(o.info.Cipher) }
+
+// onlyEpoch never ends.
+const onlyEpoch = 1
+
+func (o *open) Epoch(context.Context) (uint64, error) { return onlyEpoch, nil }
 
 func (o *open) Tail(context.Context) (s2.Position, error) {
 	o.mu.Lock()

@@ -144,7 +144,7 @@ func (s *Stream) Decrypt(stored s2.RawRecord) (s2.RawRecord, error) {
 	if !ok {
 		return s2.RawRecord{}, ErrMalformed
 	}
-	return s2.RawRecord{Position: stored.Position, Headers: headers, Body: body}, nil
+	return s2.RawRecord{Position: stored.Position, Headers: headers, Body: body, Tag: stored.Tag}, nil
 }
 
 // MeteredSize is that of a stored record's plaintext, and needs no key. It is a byte or two too large

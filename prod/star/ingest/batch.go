@@ -20,6 +20,7 @@ type Batch struct {
 	Records   []s2.SequencedRecord // their timestamps do not fall; their sequence numbers do not count
 	Condition serve.Condition
 	Skip      uint32 // empty records before the others, which a trim among those must drop
+	Tag       uint64 // see s2.AppendInput
 }
 
 // Acked says where an acknowledged batch stands.
@@ -54,6 +55,9 @@ func newPending(s *session, batch Batch) *Pending {
 	for i := range batch.Records {
 		p.room += int64(records.Room(&batch.Records[i]))
 		p.memory += s2.HeaderSize * int64(len(batch.Records[i].Headers))
+	}
+	if batch.Tag != 0 {
+		p.room += records.TagRoom
 	}
 	p.memory += p.room
 	return p
@@ -184,11 +188,15 @@ func (p *Pending) isCommand() bool {
 
 // write writes the bytes of a chunk, and the request for it.
 func (c *chunk) write(blobs *Blobs) {
-	room := 1
+	room, count := 1, uint32(0)
+	var tags []records.Tag
 	for _, p := range c.batches {
-		room += int(p.room)
+		if p.batch.Tag != 0 {
+			tags = append(tags, records.Tag{Record: count, Value: p.batch.Tag})
+		}
+		room, count = room+int(p.room), count+p.batch.Skip+uint32(len(p.batch.Records))
 	}
-	c.bytes = append(make([]byte, 0, room), records.ChunkVersion)
+	c.bytes = records.AppendHead(make([]byte, 0, room), tags)
 	r := &c.request
 	r.Stream, r.Oldest = c.line.id, c.batches[0].arrived
 	timestamp := uint64(0)

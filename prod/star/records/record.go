@@ -12,8 +12,37 @@ import (
 // Record is one record of a stream, as it is read.
 type Record = s2.RawRecord
 
-// ChunkVersion is the first byte of every chunk.
-const ChunkVersion = 2
+// The first byte of a chunk says what follows.
+const (
+	// ChunkVersion is followed by the records.
+	ChunkVersion = 2
+	// taggedVersion is followed by the number of tags, the tags in the order of their records, and the records. A tag is
+	// the index of its record, and 8 bytes, big-endian. The number and the indexes are varints. It needs format 4.
+	taggedVersion = 3
+)
+
+// Tag is an s2.AppendInput.Tag in a chunk.
+type Tag struct {
+	Record uint32 // the index of its batch's first record
+	Value  uint64 // not 0
+}
+
+const tagSize = 8
+
+// TagRoom is the most bytes that a tag adds to a chunk.
+const TagRoom = 2*binary.MaxVarintLen32 + tagSize
+
+// AppendHead begins a chunk's bytes.
+func AppendHead(b []byte, tags []Tag) []byte {
+	if len(tags) == 0 {
+		return append(b, ChunkVersion)
+	}
+	b = binary.AppendUvarint(append(b, taggedVersion), uint64(len(tags)))
+	for _, tag := range tags {
+		b = binary.BigEndian.AppendUint64(binary.AppendUvarint(b, uint64(tag.Record)), tag.Value)
+	}
+	return b
+}
 
 // ErrChunk is wrapped by every error of a chunk that does not decode. Its bytes
 // matched their checksum, so a writer of another version made them.
@@ -72,6 +101,20 @@ func (r *chunkReader) headers() s2.RawHeaders {
 	return headers
 }
 
+// tags takes the tags of a chunk with so many records.
+func (r *chunkReader) tags(count uint32) (tags []Tag) {
+	for n, least := r.number(), uint64(0); n > 0; n-- {
+		record := r.number()
+		if record < least || record >= uint64(count) || len(r.rest) < tagSize {
+			r.rest, r.bad = nil, true
+			return nil
+		}
+		tags = append(tags, Tag{Record: uint32(record), Value: binary.BigEndian.Uint64(r.rest)})
+		r.rest, least = r.rest[tagSize:], record+1
+	}
+	return tags
+}
+
 // DecodeChunk calls f for each of a chunk's records in order, until f fails. No record has a
 // timestamp below floor. The records share the chunk's bytes, and f must not keep the pointer. A chunk
 // that does not hold exactly count records is ErrChunk.
@@ -79,12 +122,23 @@ func DecodeChunk(b []byte, first uint64, count uint32, floor uint64, f func(*Rec
 	refuse := func(why string) error {
 		return fmt.Errorf("decode chunk of %d records from %d: %s: %w", count, first, why, ErrChunk)
 	}
-	if len(b) == 0 || b[0] != ChunkVersion {
+	if len(b) == 0 || (b[0] != ChunkVersion && b[0] != taggedVersion) {
 		return refuse("unknown version")
 	}
 	r, timestamp := chunkReader{rest: b[1:]}, uint64(0)
+	var tags []Tag
+	if b[0] == taggedVersion {
+		tags = r.tags(count)
+	}
+	if r.bad {
+		return refuse("its tags are cut short, out of order, or of no record")
+	}
 	var record Record
 	for i := range count {
+		record.Tag = 0
+		if len(tags) > 0 && tags[0].Record == i {
+			record.Tag, tags = tags[0].Value, tags[1:]
+		}
 		timestamp += r.number()
 		record.Position = s2.Position{SeqNum: first + uint64(i), Timestamp: max(timestamp, floor)}
 		record.Headers = r.headers()

@@ -53,12 +53,22 @@ func TestChunksComeBackAsTheyWere(t *testing.T) {
 			t.Fatal(d)
 		}
 		cut := b[:rapid.IntRange(0, len(b)-1).Draw(t, "cut")]
-		for _, damaged := range [][]byte{cut, append(b, 0), append([]byte{ChunkVersion + 1}, b[1:]...)} {
+		for _, damaged := range [][]byte{cut, append(b, 0), append([]byte{taggedVersion + 1}, b[1:]...)} {
 			if err := DecodeChunk(damaged, 7, uint32(len(records)), floor, func(*Record) error { return nil }); !errors.Is(err, ErrChunk) {
 				t.Fatalf("%x instead of %x: %v, want ErrChunk", damaged, b, err)
 			}
 		}
 	})
+}
+
+func TestOnlyTheFirstRecordOfABatchHasItsTag(t *testing.T) {
+	const stored = "\x03\x02" + "\x00\x00\x00\x00\x00\x00\x00\x00\x07" + "\x02\x01\x00\x00\x00\x00\x00\x00\x00"
+	head := AppendHead(nil, []Tag{{0, 7}, {2, 1 << 56}})
+	var got []uint64
+	err := DecodeChunk(AppendEmpty(head, 4), 0, 4, 0, func(r *Record) error { got = append(got, r.Tag); return nil })
+	if err != nil || string(head) != stored || !slices.Equal(got, []uint64{7, 0, 1 << 56, 0}) {
+		t.Errorf("a chunk that begins with %x has the tags %v: %v", head, got, err)
+	}
 }
 
 func TestADamagedChunkIsRefused(t *testing.T) {
@@ -71,6 +81,9 @@ func TestADamagedChunkIsRefused(t *testing.T) {
 		"with less than its count": {whole, 3},
 		"with a body beyond it":    {[]byte{ChunkVersion, 0, 0, 0xff, 0xff, 0x7f}, 1},
 		"with headers beyond it":   {[]byte{ChunkVersion, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0}, 1},
+		"with a tag of no record":  {AppendEmpty(AppendHead(nil, []Tag{{1, 7}}), 1), 1},
+		"with tags out of order":   {AppendEmpty(AppendHead(nil, []Tag{{1, 7}, {0, 8}}), 2), 2},
+		"with tags beyond it":      {[]byte{taggedVersion, 0xff, 0xff, 0xff, 0x7f, 0, 1}, 1},
 		"with an overlong number":  {[]byte{ChunkVersion, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1}, 1},
 	} {
 		if err := DecodeChunk(c.bytes, 0, c.count, 0, func(*Record) error { return nil }); !errors.Is(err, ErrChunk) {

@@ -150,6 +150,9 @@ func (q *request) mayRefuseChunk(c *chunk, ack serve.Ack) bool {
 		case model.WrongSeqNum:
 			want = serve.Ack{Reason: serve.Moved, First: state.Next}
 		default:
+			if only := c.Condition.Epoch; only != 0 && q.ever(keys.Writer(c.Stream), func(val string) bool { return writer(val).Epoch != only }) {
+				want = serve.Ack{Reason: serve.Moved, First: state.Next}
+			}
 		}
 		if ack == want {
 			return true

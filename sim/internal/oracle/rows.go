@@ -53,6 +53,9 @@ func (o *Oracle) commit(c *chunk) {
 		}
 		return
 	}
+	if only := c.Condition.Epoch; only != 0 && only != c.slot.Epoch {
+		o.sim.BreakLaw(law.Contract, "%s commits blob %d of stream %d, which only epoch %d may take", key, c.Blob, c.Stream, only)
+	}
 	c.committed, c.index, c.total = true, len(st.chunks), c.Len
 	if c.index > 0 {
 		c.total += st.chunks[c.index-1].total
