@@ -97,6 +97,7 @@ type Dials struct {
 	KeptStreams   int   `json:",omitzero"` // a star drops no idle stream while it has no more than these
 	ErasureDelay  Ms    `json:",omitzero"` // --erasure-delay: how long a deletion may wait for a shared round of rewrites; zero: plan.BetweenRounds
 	GCEvery       Ms    `json:",omitzero"` // a stream's trimmed chunks get a GC rewrite once in this time, however small they are
+	ScrubEvery    Ms    `json:",omitzero"` // how often each part of the scrub begins a pass; hosts set it
 	// A new dial goes last: journals hold the dials by position.
 }
 
@@ -138,7 +139,7 @@ func SpecDials() Dials {
 const DefaultBackupEvery = 5 * minute
 
 // InProduction returns the dials with the periodic work that every host of production runs: backups,
-// the sweep for stragglers, and the poll for damage. Slots that a cut drops are kept for a day.
+// the sweep for stragglers, the poll for damage, and the scrub. Slots that a cut drops are kept for a day.
 func (d *Dials) InProduction() Dials {
 	p := *d
 	if !p.KeepsBackups() {
@@ -146,6 +147,7 @@ func (d *Dials) InProduction() Dials {
 	}
 	p.LateSweep, p.LateRows = min(36*d.ReadGrace, 6*hour), 8192
 	p.DamageEvery, p.KeepDropped = d.PollEvery, cmp.Or(d.KeepDropped, 24*hour)
+	p.ScrubEvery = cmp.Or(d.ScrubEvery, 6*24*hour) // With a day to spare, a pass ends every week.
 	return p
 }
 

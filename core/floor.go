@@ -43,6 +43,10 @@ func ScanAt(from, end string, limit int, rev int64) Op {
 	return Op{Kind: KScan, Key: from, End: end, Num: int32(limit), Off: rev}
 }
 
+// NewestRevision lets ScanAt read the newest rows. Reply.Rev is then their revision, which the metastore keeps for
+// further scans. The embedded metastore does not keep the revision that ReadRevision has returned.
+const NewestRevision = -1
+
 // ReadRevision is a transaction that changes nothing. Its reply has the metastore's current
 // revision, also while the metastore is out of space.
 func ReadRevision() Op { return Txn(Del("revision")) }

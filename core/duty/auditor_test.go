@@ -176,7 +176,7 @@ func TestExpressHoldsOnlyLiveSlots(t *testing.T) {
 //
 // Spec ND5: No duty scans the settled objects on a schedule. Every six hours an auditor lists single
 // keys of the chains, and checks the keys of intents that the orphan duty has resolved (C14), to find
-// late writes
+// late writes. The scrub, which is no duty and deletes nothing, lists the settled objects once a week
 // Spec C14, C34.
 func TestIdleAuditorsOnlyListChains(t *testing.T) {
 	tier.Computing(t)

@@ -118,6 +118,10 @@ func codecs() []codec {
 		of("Stream", Stream.Encode, DecodeStream, func(t *rapid.T) Stream {
 			return Stream{drawText(t), drawText(t), drawClass(t), core.Ms(drawSize(t)), drawMs(t), rapid.Uint32().Draw(t, "policy"), drawBool(t), drawMs(t), drawTimestamps(t), drawText(t), core.Ms(drawSize(t)), drawCipher(t)}
 		}, Stream{"b", "n", core.Express, 60_000, 5, 2, true, 9, Timestamps{Arrival, true}, "r", 0, Plain}, "01050162016e01c0a9070a020312020172"),
+		of("ScrubProgress", ScrubProgress.Encode, DecodeScrubProgress, func(t *rapid.T) ScrubProgress {
+			pass := ScrubPass{drawMs(t), drawMs(t), drawSize(t), drawSize(t)}
+			return ScrubProgress{pass, ScrubPass{}, drawText(t), drawSize(t), []Finding{{Resized, drawText(t), drawSize(t), drawStores(t)}}, drawSize(t)}
+		}, ScrubProgress{ScrubPass{Began: 5}, ScrubPass{1, 2, 3, 4}, "p", 6, []Finding{{Unreadable, "o", 8, []core.Store{"a"}}}, 7}, "011e0a00000002040304017006070102016f08010161"),
 		of("Name", Name.Encode, DecodeName, func(t *rapid.T) Name {
 			return Name{rapid.Uint64().Draw(t, "id"), drawMs(t), drawCipher(t)}
 		}, Name{7, 5, Plain}, "0112070a"),

@@ -293,6 +293,9 @@ func FuzzParse(f *testing.F) {
 		if o, err := ParseDamagedCopies(k); true {
 			try(DamagedCopies(o), err)
 		}
+		if p, err := ParseScrub(k); true {
+			try(Scrub(p), err)
+		}
 		if o, err := ParseLate(k); true {
 			try(Late(o), err)
 		}

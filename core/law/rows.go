@@ -155,6 +155,11 @@ func (j *Judge) enterByKey(f *fact, add bool) {
 		}
 	case "damage":
 		f.check(decodeDamage(f.row))
+	case "scrub":
+		if _, err = keys.ParseScrub(key); f.check(err) {
+			_, err = format.DecodeScrubProgress(f.row.Val)
+			f.check(err)
+		}
 	case "basin":
 		if _, err = keys.ParseBasin(key); f.check(err) {
 			_, err = format.DecodeBasin(f.row.Val)

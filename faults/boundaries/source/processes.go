@@ -34,6 +34,7 @@ var otherMachines = map[string][]string{
 	"reclaim":      {"reclaim.Object"},
 	"incident":     {"incident.Keep"},
 	"scrub":        {"duty.RecordCheck", "duty.CopyCheck"},
+	"scrubber":     {"scrub.Scrub"},
 	"accept":       {"admin.AcceptLoss"},
 }
 
