@@ -305,10 +305,12 @@ const (
 	FaultAimed                       // a second fault is
 	ReapUnderFaults                  // a reap deletes an object while clients make requests and faults are drawn
 	RoundAwaited                     // a teardown finds it too early for a round of rewrites, by an erasure delay that is not the default
+	ScrubPassed                      // a part of the scrub ends a pass
+	ScrubFound                       // the scrub has reported a harmed object within one pass
 	situations
 )
 
-var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected", "request-aimed", "fault-aimed", "reap-under-faults", "round-awaited"}
+var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected", "request-aimed", "fault-aimed", "reap-under-faults", "round-awaited", "scrub-passed", "scrub-found"}
 
 func (x Situation) String() string {
 	if x < situations {

@@ -153,5 +153,6 @@
 //	replay     a journal of production, replayed and continued
 //	internal/oracle     compares answers and rows with the reference model of a stream
 //	internal/restores   the gates, backups and restores of the scene Nova
+//	internal/scrubs     runs the auditors' scrub beside a run, and judges its reports
 //	internal/trials     runs single machines on harmed copies of a run's world
 package sim

@@ -90,7 +90,7 @@ var outsideProd = []layer{
 	{folder: "sim/world", may: []string{"core/..."}, foreign: []string{"github.com/tidwall/btree"}},
 	{folder: "sim", may: []string{"internal/failures", "internal/human", "internal/shipped", "core/...", "core/plain", "faults/...", "sim/world"}, tests: []string{"sim/runner", "sim/..."}},
 	{folder: "sim/checks", may: []string{"core/...", "sim", "sim/world"}, tests: []string{"faults"}},
-	{folder: "sim/clients", may: []string{"core/...", "faults", "sim", "sim/checks", "sim/internal/lateness", "sim/internal/oracle", "sim/internal/restores", "sim/internal/trials", "sim/world"}},
+	{folder: "sim/clients", may: []string{"core/...", "faults", "sim", "sim/checks", "sim/internal/lateness", "sim/internal/oracle", "sim/internal/restores", "sim/internal/scrubs", "sim/internal/trials", "sim/world"}},
 	{folder: "sim/internal/lateness", may: []string{"core", "core/format", "core/keys", "core/law", "sim", "sim/checks", "sim/world"}},
 	{folder: "sim/internal/oracle", may: []string{"core/...", "faults", "internal/model", "sim", "sim/checks", "sim/world"}},
 	{folder: "sim/internal/weeks", may: []string{"core/...", "faults", "internal/shipped", "sim", "sim/world"}, tests: []string{"internal/testkit/loads"}},

@@ -21,11 +21,12 @@ var destroyers = map[string][]string{
 	// file goes when newer ones take its place.
 	"core.Delete": {"core/admin/move.go", "core/admin/sweep.go", "core/backup/prune.go", "core/backup/term.go", "core/duty/late_slots.go", "core/duty/orphan.go", "core/duty/reapcheck.go", "core/duty/trimcheck.go", "core/incident/keep.go", "core/protocol/fence.go", "core/restore/sweep.go"},
 	"core.Abort":  {"core/duty/orphan.go", "core/protocol/publish.go", "core/restore/sweep.go"},
-	// A dead star's prefix, and the first slot of each chain: there is no periodic
-	// listing of settled objects.
+	// A dead star's prefix, and the first slot of each chain. Only the scrub, which deletes nothing,
+	// lists the settled objects periodically.
 	// Backups list their own objects, and a restore lists the rest once. A settlement lists one
 	// page at the end of its chain. The read lease only recognises a listing.
-	"core.List": {"core/admin/repair.go", "core/admin/sweep.go", "core/backup/check.go", "core/backup/confirm.go", "core/backup/lease.go", "core/backup/objects.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/incident/keep.go", "core/internal/fanout/fanout.go", "core/protocol/beyond.go", "core/restore/chains.go", "core/restore/generation.go", "core/restore/quick.go", "core/restore/replay.go", "core/restore/sweep.go"},
+	"core.List": {"core/admin/repair.go", "core/admin/sweep.go", "core/backup/check.go", "core/backup/confirm.go", "core/backup/lease.go", "core/backup/objects.go", "core/backup/prune.go", "core/duty/late_slots.go", "core/incident/keep.go", "core/internal/fanout/fanout.go", "core/protocol/beyond.go", "core/restore/chains.go", "core/restore/generation.go", "core/restore/quick.go", "core/restore/replay.go", "core/restore/sweep.go",
+		"core/scrub/backups.go", "core/scrub/findings.go", "core/scrub/strays.go", "core/scrub/window.go"},
 	// Of exactly one key's uploads.
 	"core.ListUploads":      {"core/duty/late_outputs.go", "core/duty/orphan.go", "core/reclaim/reclaim.go"},
 	"core.ListUploadsUnder": {"core/restore/sweep.go"},

@@ -13,6 +13,7 @@ import (
 	"nova/sim"
 	"nova/sim/checks"
 	"nova/sim/internal/lateness"
+	"nova/sim/internal/scrubs"
 	"nova/sim/internal/trials"
 	"nova/sim/world"
 )
@@ -25,6 +26,9 @@ func (w *Workload) beginTheme(s *sim.Sim) {
 	checks.ObserveFindings(s, w.judge)
 	checks.ObserveStars(s, w.judge)
 	lateness.Observe(s, w.judge)
+	if s.Options.Scrubs {
+		w.scrubs = scrubs.Observe(s, w.judge, scrubbed{w})
+	}
 	if s.Options.Trials {
 		trials.Observe(s, w.judge)
 	}

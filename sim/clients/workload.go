@@ -10,6 +10,7 @@ import (
 	"nova/sim/checks"
 	"nova/sim/internal/oracle"
 	"nova/sim/internal/restores"
+	"nova/sim/internal/scrubs"
 	"nova/sim/world"
 )
 
@@ -19,6 +20,7 @@ type Workload struct {
 	ledger   *checks.Ledger
 	oracle   *oracle.Oracle    // nil: nothing is judged
 	cluster  *restores.Cluster // nil: it keeps no backups
+	scrubs   *scrubs.Scrubs    // nil: the run has no scrub
 	stars    []*starActor
 	auditors []sim.Actor
 

@@ -31,6 +31,7 @@ const (
 	tailOnly    = NeverPassed + "the check of a slot's copies reads tails"
 
 	onlyOnHosts  = "only a recovery takes a hold, which host seeds draw under their faults; scenarios/host.TestTheHostKeepsItsWord"
+	besideRuns   = "the scrub runs beside a run, and sim/internal/scrubs crashes it at moments of its own"
 	onlyInTrials = "the machine ends at a failed request as it would at a crash, and trials fail each of its requests"
 )
 

@@ -24,6 +24,9 @@ func excuseForPoint(p boundaries.CrashPoint) (why string, yes bool) {
 	if p.Role == "reclaim" || p.Role == "incident" {
 		return onlyInTrials, true
 	}
+	if p.Role == "scrubber" {
+		return besideRuns, true
+	}
 	if why, yes = CrashPointExcuses[boundaries.All()[p.Boundary].Name]; !yes {
 		why, yes = CrashPointExcuses[p.String()]
 	}
