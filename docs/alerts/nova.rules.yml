@@ -72,11 +72,18 @@ groups:
           summary: "A store has lost or damaged its copy of a slot, a backup or the change log"
           runbook: docs/alerts/NovaCopyDamaged.md
       - alert: NovaInvariantViolated
-        expr: max(last_over_time(nova_invariant_violations[10m])) > 0
+        expr: max(last_over_time(nova_invariant_violations[10m])) > 0 or max(last_over_time(nova_scrub_findings[10m])) > 0
         labels: {severity: ticket}
         annotations:
           summary: "A scrub has found {{ $value }} violations of the invariants"
           runbook: docs/alerts/NovaInvariantViolated.md
+      - alert: NovaScrubOverdue
+        expr: min(last_over_time(nova_scrub_age_seconds[10m])) > 8 * 24 * 3600
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The scrub has not finished a pass for eight days"
+          runbook: docs/alerts/NovaScrubOverdue.md
       - alert: NovaGuardObjects
         expr: max(max_over_time(nova_auditor_guard_jobs[10m])) > 0
         labels: {severity: ticket}

@@ -105,6 +105,20 @@ tests:
             exp_annotations: {summary: "A scrub has found 3 violations of the invariants", runbook: docs/alerts/NovaInvariantViolated.md}
       - {eval_time: 70m, alertname: NovaInvariantViolated, exp_alerts: *violated}
       - {eval_time: 75m, alertname: NovaInvariantViolated}
+  # The auditors' scrub becomes overdue. Then its pass ends, with three findings.
+  - interval: 1m
+    input_series:
+      - {series: 'nova_scrub_age_seconds{instance="a"}', values: '691000+60x79 0+60x10'}
+      - {series: 'nova_scrub_findings{instance="a"}', values: '0x79 3x10'}
+    alert_rule_test:
+      - {eval_time: 60m, alertname: NovaScrubOverdue}
+      - eval_time: 70m
+        alertname: NovaScrubOverdue
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "The scrub has not finished a pass for eight days", runbook: docs/alerts/NovaScrubOverdue.md}
+      - {eval_time: 85m, alertname: NovaScrubOverdue}
+      - {eval_time: 85m, alertname: NovaInvariantViolated, exp_alerts: *violated}
   # The guard objects to a job. Its auditor restarts and objects again. Then a fixed build takes over.
   - interval: 1m
     input_series:

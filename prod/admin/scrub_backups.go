@@ -8,6 +8,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	corescrub "nova/core/scrub"
 	"nova/prod/cluster"
 )
 
@@ -94,9 +95,5 @@ func (s *scrub) retainedBackups(ctx context.Context) []keys.Backup {
 
 // isRetained reports whether a restore may still need an object of a backup or of the change log.
 func (s *scrub) isRetained(ctx context.Context, key string) bool {
-	return slices.ContainsFunc(s.retainedBackups(ctx), func(b keys.Backup) bool {
-		of, _, _ := keys.ParsePart(key)
-		_, _, notLog := keys.ParseLog(key)
-		return key == b.Manifest() || of == b || notLog == nil && key >= keys.LogEnd(b.Generation, b.Rev)
-	})
+	return corescrub.Needs(s.retainedBackups(ctx), key)
 }

@@ -42,7 +42,7 @@ type Config struct {
 	Counters        *cluster.Counters // may be shared; nil makes one
 }
 
-// Auditor runs the eight duties in this process.
+// Auditor runs the eight duties and the scrub in this process.
 type Auditor struct {
 	id     string
 	Host   *cluster.Host
@@ -109,6 +109,8 @@ func Start(c *cluster.Cluster, cfg Config) (*Auditor, error) {
 			a.diary.FollowBacklogs(watching, dueCounter(c, a.diary.Process), starsLate(c, a.diary.Process))
 		})
 		watch.Go(func() { keepBackups(watching, c, a.Host, a.diary, cfg.IdleBackupEvery, log) })
+		env := a.Host.Env
+		watch.Go(func() { a.keepScrubbing(watching, c, &env, log) })
 		watch.Go(func() { pauses.keep(watching, c, log) })
 		for _, store := range c.StoreNames() {
 			watch.Go(func() { c.WatchBucket(watching, store) })

@@ -23,6 +23,10 @@ type Host struct {
 
 	gated   *gate.Session // meta again, if the cluster has a gate
 	buckets *Buckets
+
+	// An auditor shares these budgets with its scrub.
+	bytes    *driver.Budget
+	requests map[core.Store]*driver.Budget
 }
 
 // ProcessName names one start of one process: no other has this name, ever.

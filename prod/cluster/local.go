@@ -32,6 +32,7 @@ func Local() core.Dials {
 	d.AbsorbEvery, d.SessionTTL = 100, 2000
 	d.Shards, d.PollEvery = 4, 200
 	d.BackoffFirst, d.BackoffMax = 100, 2000
+	d.ScrubEvery = 60_000
 	return d
 }
 

@@ -182,7 +182,19 @@ func (c *Cluster) AuditorHost(id string, p AuditorParts, tally *Counters, log *s
 		d.Bytes = driver.NewBudget(p.BytesPerSecond, int(min(p.BytesPerSecond, 8<<20)))
 		d.BeginsOutput = duty.BeginsOutput
 	}
+	d.bytes, d.requests = d.Bytes, d.Requests
 	return d.finish(asAuditor)
+}
+
+// ScrubHost makes the host of an auditor's scrub. It reads past every cache, and within the auditor's budgets.
+func (c *Cluster) ScrubHost(auditor *Host, log *slog.Logger) (*Host, error) {
+	d, err := c.draft(c.Dials.SessionTTL, "scrub", auditor.Counters, log)
+	if err != nil {
+		return nil, err
+	}
+	d.Stores, d.Bytes, d.Requests, d.ScanAt = c.UncachedStores(), auditor.bytes, auditor.requests, c.Checked.Rows
+	d.Widths.Gets, d.Widths.Scans, d.Widths.Reads, d.Unhedged = 1, 2, 4, true
+	return d.finish(asHelper)
 }
 
 // OperatorHost makes a host for a duty's work outside the duties. tally may be nil.

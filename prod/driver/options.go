@@ -24,7 +24,7 @@ type Options struct {
 	Now func() core.Ms
 	// Space answers a Take from core.SpaceQueue; nil leaves it unanswered.
 	Space func() core.Space
-	// ScanAt performs core.ScanAt; nil refuses it.
+	// ScanAt performs core.ScanAt, and gets 0 for core.NewestRevision; nil refuses it.
 	ScanAt func(ctx context.Context, rev int64, from, end string, limit int) (core.Reply, error)
 	// Interceptor sees every operation and its reply; nil is none.
 	Interceptor Interceptor

@@ -37,7 +37,7 @@ func (d *Driver) perform(ctx context.Context, op *core.Op) core.Reply {
 			case d.options.ScanAt == nil:
 				return core.Reply{Outcome: core.Refused}, errors.New("this driver reads no past revisions")
 			}
-			return d.options.ScanAt(ctx, op.Off, op.Key, op.End, int(op.Num))
+			return d.options.ScanAt(ctx, max(op.Off, 0), op.Key, op.End, int(op.Num))
 		})
 	case core.KTxn:
 		if j := d.joinerOf(ctx); j != nil {

@@ -8,6 +8,7 @@ import (
 	"nova/core"
 	"nova/core/duty"
 	"nova/core/keys"
+	"nova/core/scrub"
 	"nova/core/serve"
 	"nova/prod/star/records"
 )
@@ -15,7 +16,7 @@ import (
 const (
 	// MostDamageRows bounds each kind of row that readers and scrubs put under damage/. Without a
 	// bound, the loss of a bucket would add a row for every object to etcd.
-	MostDamageRows = 10_000
+	MostDamageRows = scrub.MostDamaged
 	// mostSuspects is how many reports of its readers a process follows up within one pause.
 	mostSuspects = 64
 )

@@ -24,6 +24,7 @@ type statusView struct {
 	Pauses  []string
 	Backups string
 	Copy    string
+	Scrub   string
 	Charts  []chart
 	Clients []chart
 	Usage   []usageLine
@@ -40,6 +41,7 @@ func viewOf(s *Status, points []point) statusView {
 	if s.Copy.OneDisk { // It sends no requests to S3.
 		v.Charts[len(v.Charts)-1] = chartOf("Free on the disk", points, s.At, func(p *point) float64 { return p.diskFree }, func(v float64) string { return Bytes(v).String() })
 	}
+	v.Scrub = s.scrubLine()
 	v.Clients = clientCharts(points, s.At)
 	for i := range s.Stars {
 		if isWorthALine(&s.Stars[i]) {

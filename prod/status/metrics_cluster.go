@@ -65,6 +65,7 @@ func damageMetrics(s scrape, c *cluster.Cluster) {
 	if found, err := admin.RecordedViolations(ctx, c.Metadata); err == nil {
 		s.gauge("nova_invariant_violations", "violations of the invariants that the last nova verify --report has found: the same in every auditor", float64(found.Count))
 	}
+	scrubMetrics(ctx, s, c)
 }
 
 // copiesReadEvery bounds the requests that scrapes send to a bucket for the history of its copies.

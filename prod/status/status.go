@@ -59,6 +59,7 @@ type Status struct {
 	Backups Backups `json:"backups"`
 	Copy    Copy    `json:"copy"`
 	Damage  Damage  `json:"damage"`
+	Scrub   Scrub   `json:"scrub"`
 	Cuts    int64   `json:"cuts"` // chains that may have dropped slots
 
 	Holds  []restore.Held `json:"holds,omitempty"`          // of unfinished recoveries
@@ -155,6 +156,7 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 		return err
 	})
 	read("the last check of the invariants", func() (err error) { s.Violations, err = admin.RecordedViolations(ctx, o.Metadata); return err })
+	read("the scrub", func() (err error) { s.Scrub, err = o.scrub(ctx, s.At); return err })
 	read("the cut chains", func() (err error) { s.Cuts, err = admin.CountCuts(ctx, o.Metadata); return err })
 	read("pauses", func() (err error) { s.Pauses, err = auditor.Pauses(ctx, o.Metadata); return err })
 	for q := range keys.Queue(keys.Queues) {
@@ -267,6 +269,7 @@ func (s *Status) judge(c *Config) {
 	}
 	s.Reasons = append(s.Reasons, s.Damage.problems(s.spell)...)
 	s.Reasons = append(s.Reasons, s.violationProblems()...)
+	s.Reasons = append(s.Reasons, s.scrubProblems()...)
 	for _, what := range s.Unread {
 		look("not read: %s", what)
 	}

@@ -32,6 +32,7 @@ import (
 
 // served is a star that serves clients over HTTP, and its bare store beside it.
 type served struct {
+	cluster *cluster.Cluster
 	plain   *s3.Client
 	etcd    *clientv3.Client
 	address string
@@ -74,7 +75,7 @@ func newServed(b *testing.B) served {
 	b.Cleanup(func() { _ = server.Close() })
 	c, err := client.New(l.Addr().String())
 	must(err)
-	s := served{plain: plainClient(b, stack.S3), etcd: stack.Client(), address: l.Addr().String(), client: c, stream: c.Stream(client.DefaultBasin, "bench")}
+	s := served{cluster: on, plain: plainClient(b, stack.S3), etcd: stack.Client(), address: l.Addr().String(), client: c, stream: c.Stream(client.DefaultBasin, "bench")}
 	must(s.stream.Create(b.Context(), s2.StreamConfig{}))
 	return s
 }
