@@ -1,7 +1,7 @@
 # Set the image and the settings, then: kubectl apply -k deploy/kubernetes (see docs/operations/kubernetes.md).
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [init.yaml, star.yaml, auditor.yaml, scrub.yaml, restore.yaml]
+resources: [init.yaml, star.yaml, auditor.yaml, restore.yaml]
 images:
   - {name: nova, newName: registry.example.com/nova, newTag: devel}
 configMapGenerator:

@@ -1,4 +1,4 @@
-# Two nova serve on your PostgreSQL. Set the image, the bucket and its region, also of the scrub, then: kubectl apply -f (see docs/operations/kubernetes.md).
+# Two nova serve on your PostgreSQL. Set the image, the bucket and its region, then: kubectl apply -f (see docs/operations/kubernetes.md).
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: nova-servers}
@@ -71,42 +71,3 @@ metadata: {name: nova-servers}
 spec:
   maxUnavailable: 1
   selector: {matchLabels: {app: nova-servers}}
----
-# A weekly scrub. It has no lasting volume, so one that was stopped begins again.
-apiVersion: batch/v1
-kind: CronJob
-metadata: {name: nova-servers-scrub}
-spec:
-  schedule: "17 2 * * 0"
-  concurrencyPolicy: Forbid
-  jobTemplate:
-    spec:
-      backoffLimit: 0 # It exits with 1 if it finds something, which another run would find again.
-      podFailurePolicy:
-        rules:
-          - {action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}
-      template:
-        spec:
-          serviceAccountName: nova-servers
-          enableServiceLinks: false
-          securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
-          restartPolicy: Never
-          containers:
-            - name: scrub
-              image: registry.example.com/nova:devel
-              args: [verify, --report, --rate-mib=32, --progress=10m]
-              env:
-                - {name: NOVA_POSTGRES, valueFrom: {secretKeyRef: {name: nova-postgres, key: url}}}
-                - {name: PGPASSFILE, value: /etc/nova-postgres/pgpass}
-                - {name: NOVA_BUCKET, value: my-streams}
-                - {name: AWS_REGION, value: us-east-1}
-              envFrom:
-                - secretRef: {name: nova-credentials, optional: true}
-              securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-              resources: {requests: {cpu: 250m, memory: 512Mi, ephemeral-storage: 8Gi}, limits: {memory: 512Mi}}
-              volumeMounts:
-                - {name: postgres, mountPath: /etc/nova-postgres, readOnly: true}
-                - {name: tmp, mountPath: /tmp}
-          volumes:
-            - {name: postgres, secret: {secretName: nova-postgres}}
-            - {name: tmp, emptyDir: {}}

@@ -1,4 +1,4 @@
-# nova serve, instead of a fleet. Set the image, the bucket and its region, also of the scrub, then: kubectl apply -f (see docs/operations/kubernetes.md).
+# nova serve, instead of a fleet. Set the image, the bucket and its region, then: kubectl apply -f (see docs/operations/kubernetes.md).
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: nova-serve}
@@ -18,7 +18,7 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-        seLinuxOptions: {level: "s0:c707,c708"} # The scrub has the same: another label would take the volume away.
+        seLinuxOptions: {level: "s0:c707,c708"} # A fixed label lets another pod, such as a check or a copy, share the volume.
       terminationGracePeriodSeconds: 30
       containers:
         - name: serve
@@ -67,43 +67,3 @@ metadata:
   name: nova-serve
   # annotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::111122223333:role/nova"} # instead of nova-credentials
 automountServiceAccountToken: false
----
-# A weekly scrub. It reaches the server through a socket in the server's volume, and so runs on its node.
-apiVersion: batch/v1
-kind: CronJob
-metadata: {name: nova-serve-scrub}
-spec:
-  schedule: "17 2 * * 0"
-  concurrencyPolicy: Forbid
-  jobTemplate:
-    spec:
-      backoffLimit: 0 # It exits with 1 if it finds something, which another run would find again.
-      podFailurePolicy:
-        rules:
-          - {action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}
-      template:
-        spec:
-          serviceAccountName: nova-serve
-          enableServiceLinks: false
-          securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}, seLinuxOptions: {level: "s0:c707,c708"}}
-          restartPolicy: Never
-          affinity:
-            podAffinity:
-              requiredDuringSchedulingIgnoredDuringExecution:
-                - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: nova-serve}}}
-          containers:
-            - name: scrub
-              image: registry.example.com/nova:devel
-              args: [verify, --data=/var/lib/nova, --report, --rate-mib=32, --resume=/var/lib/nova/scrub-position, --progress=10m]
-              env:
-                - {name: AWS_REGION, value: us-east-1}
-              envFrom:
-                - secretRef: {name: nova-credentials, optional: true}
-              securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-              resources: {requests: {cpu: 250m, memory: 512Mi, ephemeral-storage: 4Gi}, limits: {memory: 512Mi}}
-              volumeMounts:
-                - {name: data, mountPath: /var/lib/nova}
-                - {name: tmp, mountPath: /tmp}
-          volumes:
-            - {name: data, persistentVolumeClaim: {claimName: data-nova-serve-0}}
-            - {name: tmp, emptyDir: {}}

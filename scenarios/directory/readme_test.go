@@ -47,12 +47,13 @@ func commandsOf(t *testing.T, file, heading string, count int) (lines []string) 
 }
 
 func newReader(t *testing.T, postgres bool) *reader {
-	setups := commandsOf(t, "README.md", "Run it in production", 6)
+	setups := commandsOf(t, "README.md", "Run it in production", 5)
 	toBucket := commandsOf(t, "docs/serve.md", "Moving to a bucket", 3)
 	toPostgres := commandsOf(t, "docs/servers.md", "Moving to another metastore", 1)
 	const tokens = " --tokens tokens"
 	r := &reader{
-		rig: newRig(t), makeToken: setups[0], copy: toBucket[0], finish: toBucket[2], scrub: setups[5],
+		rig: newRig(t), makeToken: setups[0], copy: toBucket[0], finish: toBucket[2],
+		scrub: commandsOf(t, "docs/monitor.md", "The full check", 1)[0],
 		fresh: [3]string(setups[1:4]), serve: [3]string{setups[1], toBucket[1] + tokens, toPostgres[0] + tokens},
 	}
 	r.stores = fleet.Start(t, r.nova, fleet.Config{NoInit: true, Postgres: postgres, Buckets: []string{"my-streams"}})

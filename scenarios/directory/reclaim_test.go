@@ -25,9 +25,6 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// scrubFiles are the files in deploy/ that schedule a scrub.
-var scrubFiles = []string{"nova-serve-scrub.service", "nova-scrub.service", "kubernetes/serve.yaml", "kubernetes/serve-postgres.yaml", "kubernetes/scrub.yaml"}
-
 // leaky is a running server whose objects and rows a test changes.
 type leaky struct {
 	*rig
@@ -124,18 +121,15 @@ func (l *leaky) awaitGone(objects ...savedObject) {
 	}
 }
 
-// scrub runs the command of a file in deploy/ beside the server. Only directories are replaced, and
-// a command without --data gets the server's in place of its settings for the stores.
-func (l *leaky) scrub(file string) (out string, err error) {
-	text, err := os.ReadFile(filepath.Join("../../deploy", file))
+// scrub runs the command of the shipped unit beside the server. Only its directory is replaced, and it
+// gets the server's --data in place of its settings for the stores.
+func (l *leaky) scrub() (out string, err error) {
+	text, err := os.ReadFile("../../deploy/nova-verify.service")
 	must(l.t, err)
-	shipped := strings.NewReplacer("/var/lib/nova-scrub", l.root, "/var/lib/nova", l.data, "/var/tmp", l.root).Replace(string(text))
-	line := regexp.MustCompile(`(?m)^(?:ExecStart=\S+ | +args: \[)(verify[^\]\n]*)`).FindStringSubmatch(shipped)[1]
-	cmd := exec.Command(string(l.nova), strings.Fields(strings.ReplaceAll(line, ",", ""))...)
-	cmd.Env = []string{}
-	if !strings.Contains(line, "--data=") {
-		cmd.Env = append(cmd.Env, "NOVA_DATA="+l.data)
-	}
+	shipped := strings.ReplaceAll(string(text), "/var/lib/nova-verify", l.root)
+	line := regexp.MustCompile(`(?m)^ExecStart=\S+ (verify.*)`).FindStringSubmatch(shipped)[1]
+	cmd := exec.Command(string(l.nova), strings.Fields(line)...)
+	cmd.Env = []string{"NOVA_DATA=" + l.data}
 	for _, setting := range regexp.MustCompile(`(?m)^Environment=(.*)`).FindAllStringSubmatch(shipped, -1) {
 		cmd.Env = append(cmd.Env, setting[1])
 	}
@@ -203,12 +197,10 @@ func TestLeaksFailTheShippedScrubAndAreReclaimed(t *testing.T) {
 	tier.Soak(t)
 	l := newLeaky(t)
 	leaks, onlyCopy, committing := l.plant(t)
-	for _, file := range scrubFiles {
-		out, err := l.scrub(file)
-		unnamed := slices.ContainsFunc(leaks, func(o savedObject) bool { return !strings.Contains(out, o.key) })
-		if err == nil || unnamed || !strings.Contains(out, "verify: 5 violations") || !strings.Contains(out, "nova reclaim") {
-			t.Fatalf("the command of %s: %v\n%s", file, err, out)
-		}
+	out, err := l.scrub()
+	unnamed := slices.ContainsFunc(leaks, func(o savedObject) bool { return !strings.Contains(out, o.key) })
+	if err == nil || unnamed || !strings.Contains(out, "verify: 5 violations") || !strings.Contains(out, "nova reclaim") {
+		t.Fatalf("the shipped command: %v\n%s", err, out)
 	}
 	l.awaitViolations("5", "nova reclaim")
 	l.operate(true, "nova reclaim", "why", leaks[0].key)
@@ -220,8 +212,8 @@ func TestLeaksFailTheShippedScrubAndAreReclaimed(t *testing.T) {
 	}
 	position, err := json.Marshal(passed)
 	must(t, err)
-	must(t, os.WriteFile(filepath.Join(l.data, "scrub-position"), []byte(`{"scope":"/","invariants":`+string(position)+`}`), 0o600))
-	if out, err := l.scrub(scrubFiles[0]); err != nil || !strings.Contains(out, "going on at the invariants") {
+	must(t, os.WriteFile(filepath.Join(l.root, "position"), []byte(`{"scope":"/","invariants":`+string(position)+`}`), 0o600))
+	if out, err := l.scrub(); err != nil || !strings.Contains(out, "going on at the invariants") {
 		t.Fatalf("a resumed scrub: %v\n%s", err, out)
 	}
 	l.awaitViolations("5", "nova reclaim")
@@ -250,7 +242,7 @@ func TestLeaksFailTheShippedScrubAndAreReclaimed(t *testing.T) {
 	l.stream("delete", "lost")
 	l.operate(true, "TAKEN "+onlyCopy.key, "reclaim")
 	l.awaitViolations("0", "")
-	if out, err := l.scrub(scrubFiles[0]); err != nil || !strings.Contains(out, "every invariant holds") {
+	if out, err := l.scrub(); err != nil || !strings.Contains(out, "every invariant holds") {
 		t.Fatalf("after the reclaim: %v\n%s", err, out)
 	}
 }

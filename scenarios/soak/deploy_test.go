@@ -251,7 +251,7 @@ func TestTheShippedFilesRun(t *testing.T) {
 			s.start(m, s.unit("auditor", "docs/operations/fleet.md"))
 		}
 		s.serves(a, b)
-		s.finish(a, s.unit("scrub", "docs/operations/fleet.md"))
+		s.finish(a, s.unit("verify", "docs/operations/fleet.md"))
 		s.awaitStatus(a, star.env, "HEALTHY")
 		s.start(s.machine(), command{env: append(star.env, "NOVA_URL=https://"+a.IP+":7070"), args: star.args})
 		s.awaitStatus(a, star.env, "both have the URL")
@@ -264,7 +264,6 @@ func TestTheShippedFilesRun(t *testing.T) {
 		s.start(b, s.pod("star"))
 		s.start(c, s.pod("auditor"))
 		s.serves(a, b)
-		s.finish(c, s.pod("scrub"))
 		s.awaitStatus(c, s.pod("auditor").env, "HEALTHY")
 		restore := s.pod("restore") // Beside a cluster that runs, it gets as far as its first check.
 		if out, _ := c.Command(restore.env, restore.args...).CombinedOutput(); !strings.Contains(string(out), "the metastore is in use") {

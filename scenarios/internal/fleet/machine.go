@@ -106,7 +106,7 @@ func (n *Network) NewMachine(nova novabin.Binary) *Machine {
 	} {
 		f.ip(command, "NAME", m.name, "BRIDGE", n.bridge, "IP", m.IP)
 	}
-	for _, dir := range []string{"etc/nova", "lib/nova", "lib/nova-scrub"} {
+	for _, dir := range []string{"etc/nova", "lib/nova", "lib/nova-scrub", "lib/nova-verify"} {
 		must(f.tb, os.MkdirAll(filepath.Join(m.Root, dir), 0o755))
 		if strings.HasPrefix(dir, "lib/") {
 			must(f.tb, os.Chown(filepath.Join(m.Root, dir), User, User))
