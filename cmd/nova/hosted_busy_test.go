@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"nova/core"
+	"nova/core/format"
+	"nova/core/keys"
 	"nova/internal/testkit/tier"
 	"nova/prod/store"
 )
@@ -53,6 +56,11 @@ func storeCommands() map[string]func(*simulated) error {
 			c.s3.Prefix = store.NewID()[:16]
 			return running("init --name new")(c)
 		},
+		"upgrade": func(c *simulated) error {
+			c.star.kill()
+			c.returnToFormat3()
+			return running("upgrade")(c)
+		},
 		"bucket repair-identity": func(c *simulated) error {
 			c.star.kill()
 			c.remove(homeBucket + "/nova/cluster")
@@ -68,11 +76,21 @@ func storeCommands() map[string]func(*simulated) error {
 	}
 	for _, line := range []string{
 		"status", "verify", "why nova-default/logs@1", "backup ls", "backup now", "backup verify", "bucket ls", "bucket repair",
-		"incident ls", "reclaim", "upgrade",
+		"incident ls", "reclaim",
 	} {
 		all[line] = running(line)
 	}
 	return all
+}
+
+// returnToFormat3 gives the cluster the marks of release 0.13, so that nova upgrade has work to do.
+func (c *simulated) returnToFormat3() {
+	m, err := format.DecodeMembership(c.rows(keys.ClusterKey)[0].Val)
+	c.must(err)
+	m.Upgrade.To = format.Format3
+	c.write(core.Put(keys.ClusterKey, m.Encode()))
+	const mark = homeBucket + "/nova/cluster"
+	c.put(mark, strings.Replace(c.content(mark), format.Newest().Notice(), format.Format3.Notice(), 1))
 }
 
 // finalCommands returns those that need a new cluster each time, with what prepares it.

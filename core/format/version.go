@@ -12,10 +12,11 @@ const (
 	Format1 Version = 1
 	Format2 Version = 2
 	Format3 Version = 3
+	Format4 Version = 4
 )
 
 // Newest returns the highest format that this release knows. New clusters begin in it.
-func Newest() Version { return Format3 }
+func Newest() Version { return Format4 }
 
 // String returns the number.
 func (v Version) String() string { return strconv.FormatUint(uint64(v), 10) }

@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: nova-servers}
 spec:
-  replicas: 2
+  replicas: 2 # Pods are replaced one at a time. Before a new release, scale to 0: see docs/upgrade.md.
   selector: {matchLabels: {app: nova-servers}}
   template:
     metadata: {labels: {app: nova-servers}}

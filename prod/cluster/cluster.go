@@ -118,7 +118,7 @@ func (c *Cluster) open(ctx context.Context, from *Config) error {
 		return err
 	}
 	if !from.Upgrading && !from.ReadOnly {
-		if err := checkCurrent(c.identity); err != nil {
+		if err := CheckCurrent(c.identity); err != nil {
 			return err
 		}
 	}

@@ -35,8 +35,8 @@ func checkNotFormat0(ctx context.Context, meta meta.Metastore) error {
 	return nil
 }
 
-// checkCurrent refuses a cluster whose upgrade has not finished.
-func checkCurrent(m format.Membership) error {
+// CheckCurrent refuses a cluster whose upgrade has not finished.
+func CheckCurrent(m format.Membership) error {
 	if m.ID == "" || m.IsCurrent() {
 		return nil
 	}

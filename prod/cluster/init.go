@@ -223,7 +223,7 @@ func (i *initialization) nextMembership(ctx context.Context, m format.Membership
 			return m, err
 		}
 	}
-	if err := checkCurrent(m); err != nil && !i.Upgrading && len(m.Stores) > 0 { // Every other check has passed.
+	if err := CheckCurrent(m); err != nil && !i.Upgrading && len(m.Stores) > 0 { // Every other check has passed.
 		return m, err
 	}
 	m.Stores = slices.Clone(m.Stores)

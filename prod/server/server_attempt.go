@@ -193,6 +193,9 @@ func (a *attempt) examine(ctx context.Context) error {
 	if a.learn(cluster.CheckMetastore(ctx, a.Config)) { // Init reports any other error, or removes its cause.
 		return nil
 	}
+	if a.learn(cluster.CheckCurrent(a.cluster)) {
+		return nil
+	}
 	return a.noteUse(ctx)
 }
 

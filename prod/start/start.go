@@ -48,7 +48,7 @@ const (
 func (m Metastore) Outdated() bool { return m == SetBack || m == Forked || m == Superseded }
 
 // Format is how the format of a Current metastore compares with this release's. It is UpToDate until Serve, which
-// makes every other check first, has found otherwise.
+// makes every other check first, or the check of a database that has moved has found otherwise.
 type Format uint8
 
 // The results.
@@ -201,6 +201,8 @@ func Decide(f Facts) Decision {
 	switch {
 	case stranger && f.Place == Excluded:
 		return waitIf(stays, SeenElsewhere)
+	case f.Others == NotAsked && f.Metastore == Current && f.Format == OldShared: // nova upgrade asks, and would yield to this server.
+		return Decision{Action: Wait, Reason: NeedsUpgrade}
 	case f.Others == NotAsked:
 		return Decision{Action: Ask, Reason: MayRunElsewhere}
 	case f.Others != Nobody && !unattended:

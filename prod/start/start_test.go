@@ -137,12 +137,14 @@ func TestEveryCombinationKeepsTheRules(t *testing.T) {
 	}
 }
 
-// An old format changes only the decision to serve, so an upgrade follows every other check.
+// An old format changes only the decision to serve, so an upgrade follows every other check. A server on a shared
+// metastore also leaves it to nova upgrade to ask whether that is a copy.
 func TestOnlyAServerThatWouldServeUpgrades(t *testing.T) {
 	for f, d := range everyCase {
 		for format, want := range map[Format]Action{OldOwn: Upgrade, OldShared: Wait} {
 			f.Format = format
-			if got := Decide(f); (d.Action == Serve && got.Action != want) || (d.Action != Serve && got != d) {
+			isChanged := d.Action == Serve || (d.Action == Ask && f.Metastore == Current && format == OldShared)
+			if got := Decide(f); (isChanged && got.Action != want) || (!isChanged && got != d) {
 				t.Fatalf("%+v: %+v, and %+v in the newest format", f, got, d)
 			}
 		}

@@ -68,7 +68,8 @@ func (p *process) isUpgrading() bool {
 	return !p.serves.Load() && strings.Contains(p.waitsFor(), "upgrading")
 }
 
-// setFormat makes a cluster look as an earlier release has left it. Formats differ only in these marks.
+// setFormat gives a cluster the marks of an earlier format, which is all that an upgrade goes by. The data of
+// earlier releases is tested in cmd/internal/releases.
 func (d *deploys) setFormat(at *metaAddress, v format.Version) {
 	ctx, p := context.Background(), &process{name: "earlier release"}
 	config := d.config(p)

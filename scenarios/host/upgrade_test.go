@@ -14,7 +14,7 @@ func TestAnUpgradeIsKilledAtEachRequest(t *testing.T) {
 		d := l.beginDeploys()
 		d.startFirst(func(nodes []*node) { d.launch(nodes[0], nil) })
 		step := 1
-		for ; d.current != nil && d.upgradeUntil(step, format.Format1+format.Version(step%2), step%5 > 0); step++ {
+		for ; d.current != nil && d.upgradeUntil(step, format.Format1+format.Version(step%3), step%5 > 0); step++ {
 			if d.current != nil {
 				d.u.append(d.topics[step%2])
 			}

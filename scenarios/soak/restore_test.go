@@ -16,6 +16,8 @@ import (
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
 
+	"nova/core/format"
+	"nova/core/keys"
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
@@ -191,6 +193,18 @@ func (d *disaster) restoreSnapshot(path string, bump uint64) {
 	d.StartEtcd()
 }
 
+// returnToFormat3 makes etcd look like one of release 0.13, so that nova upgrade has work to do.
+func (d *disaster) returnToFormat3() {
+	const key = "nova/" + keys.ClusterKey
+	row, err := d.Etcd.Get(d.t.Context(), key)
+	d.must(err)
+	m, err := format.DecodeMembership(string(row.Kvs[0].Value))
+	d.must(err)
+	m.Upgrade.To = format.Format3
+	_, err = d.Etcd.Put(d.t.Context(), key, m.Encode())
+	d.must(err)
+}
+
 // Processes go on after a restart of etcd, and start on a snapshot that lacks nothing. A snapshot that
 // lacks something ends them, and none starts on it.
 func TestSnapshotsOfEtcd(t *testing.T) {
@@ -218,9 +232,11 @@ func TestSnapshotsOfEtcd(t *testing.T) {
 			}
 		}
 		stop()
-		for _, command := range []string{"star --listen 127.0.0.1:0", "auditor", "init", "upgrade", "backup now"} {
+		for _, command := range []string{"star --listen 127.0.0.1:0", "auditor", "init", "backup now"} {
 			d.run(false, refusal, append(strings.Fields(command), localDials)...)
 		}
+		d.returnToFormat3()
+		d.run(false, refusal, "upgrade", localDials)
 		d.run(false, "the metastore is in use", "restore")
 		d.restore()
 	}

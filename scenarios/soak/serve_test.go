@@ -119,7 +119,7 @@ func TestServeStarts(t *testing.T) {
 	s.operate("load/0", "why", "nova-default/load/0")
 	s.operate("", "deletions")
 	s.operate("", "backup", "now")
-	s.operate("format 3", "upgrade")
+	s.operate("format 4", "upgrade")
 	s.checkPorts()
 	s.checkStaging()
 

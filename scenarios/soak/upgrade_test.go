@@ -77,7 +77,8 @@ func TestARollingRestartOfAFleet(t *testing.T) {
 // the upgraded cluster. The other two are stopped, and their successors wait for nova upgrade.
 func TestFrozenProcessesWakeAfterAnUpgrade(t *testing.T) {
 	tier.Soak(t)
-	for release, notice := range map[string]string{novabin.Format1: "upgrade nova", novabin.Format2: "upgrade nova"} {
+	const notice = "upgrade nova"
+	for _, release := range []string{novabin.Format1, novabin.Format2, novabin.Pebble} {
 		t.Run(release, func(t *testing.T) {
 			old := novabin.Release(t, release)
 			f := newBusyFleet(t, old)

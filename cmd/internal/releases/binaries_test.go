@@ -1,8 +1,14 @@
 package releases
 
 import (
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
@@ -23,12 +29,57 @@ func TestEarlierReleasesRefuseAMigratedDirectory(t *testing.T) {
 
 	fresh := t.TempDir()
 	must(t, startDev(t, nova, fresh).child.End(syscall.SIGTERM))
-	const notice = "format 3: upgrade nova"
-	for release, says := range map[string]string{release0: notice, release1: notice, release2: "is in format 3"} {
+	const notice = "format 4: upgrade nova"
+	for release, says := range map[string]string{release0: notice, release1: notice, release2: "is in format 4"} {
 		for _, dir := range []string{dir, fresh} {
 			refused(t, devCommand(t, novabin.Release(t, release), dir), says)
 		}
 	}
+}
+
+// Release 0.13 is started on what it has stored itself, after this release has upgraded that.
+func TestRelease013RefusesFormat4(t *testing.T) {
+	tier.Tools(t)
+	nova, old := novabin.Current(t), novabin.Release(t, release12)
+	for _, name := range []string{release12, release12 + withoutBucket, release12 + onPostgres} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir, m := unpack(t, name)
+			start, tokens := serverOf(t, name, dir), []string{"--tokens", filepath.Join(dir, tokensFile)}
+			d := start(nova, tokens...)
+			must(t, d.child.End(syscall.SIGTERM))
+			before := objectTimes(t, dir)
+			starts := [][]string{nil, {"--restore"}}
+			if name == release12 {
+				starts = append(starts, []string{"--take-over"}, []string{"--take-over", "--data", t.TempDir()})
+			}
+			for _, flags := range starts {
+				refused(t, old.Command(t, slices.Concat(d.args, flags)...), "upgrade nova")
+			}
+			if after := objectTimes(t, dir); !maps.Equal(before, after) {
+				t.Errorf("the objects were %v, and are %v", before, after)
+			}
+			d = start(nova, tokens...)
+			d.token = m.Token
+			d.awaitRetention(m)
+			d.checkStreams(m)
+		})
+	}
+}
+
+// objectTimes returns when each object of a directory's cluster was written.
+func objectTimes(t *testing.T, dir string) map[string]time.Time {
+	times := map[string]time.Time{}
+	ofCluster := regexp.MustCompile(`(^|/)(nova|chain|data)/`)
+	for _, file := range objects(t, dir, ofCluster.MatchString) {
+		info, err := os.Stat(file)
+		must(t, err)
+		times[file] = info.ModTime()
+	}
+	if len(times) == 0 {
+		t.Fatal("there are no objects")
+	}
+	return times
 }
 
 // killUpgradeAt sends SIGKILL as a step is announced. An earlier run may have passed the step already.

@@ -81,6 +81,7 @@ type dev struct {
 	nova     novabin.Binary
 	child    *novabin.Process
 	url      string
+	args     []string       // of a nova serve
 	cluster  []string       // the flags with which commands reach it
 	postgres *pgtest.Server // nil on etcd
 	token    string         // sent with every request

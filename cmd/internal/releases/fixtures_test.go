@@ -42,15 +42,15 @@ func TestToday(t *testing.T) {
 	for _, name := range append([]string{release2, backupCopy}, ofFormat3...) {
 		t.Run("restores "+name, func(t *testing.T) { t.Parallel(); testRestore(t, nova, name) })
 	}
+	t.Run("takes over "+release12, func(t *testing.T) { t.Parallel(); testTakeover(t, nova, release12) })
 	t.Run("continues "+backupCopy, func(t *testing.T) { t.Parallel(); testCopyContinues(t, nova) })
 	t.Run("recovers from "+withHold, func(t *testing.T) { t.Parallel(); testHold(t, nova) })
 }
 
-func testFixture(t *testing.T, nova novabin.Binary, name string) {
+func testFixture(t *testing.T, nova novabin.Binary, name string, flags ...string) {
 	dir, m := unpack(t, name)
-	var flags []string
 	if name != release0 && name != mixed {
-		flags = []string{"--tokens", filepath.Join(dir, tokensFile)}
+		flags = append(flags, "--tokens", filepath.Join(dir, tokensFile))
 		if r, err := replay.Replay(filepath.Join(dir, "journal"), replay.Options{}); err != nil || r.Turns == 0 {
 			t.Errorf("the journal does not open: %v", err) // It may diverge: machines change.
 		}
@@ -97,6 +97,18 @@ func testFixture(t *testing.T, nova novabin.Binary, name string) {
 func testRestore(t *testing.T, nova novabin.Binary, name string) {
 	dir, m := unpack(t, name)
 	restoreFixture(t, nova, name, dir, m)
+}
+
+// testTakeover starts on an empty directory, as a new pod of deploy/kubernetes/serve-takeover.yaml does.
+func testTakeover(t *testing.T, nova novabin.Binary, name string) {
+	dir, m := unpack(t, name)
+	must(t, os.RemoveAll(dataOf(name, dir)))
+	d := serverOf(t, name, dir)(nova, "--take-over", "--tokens", filepath.Join(dir, tokensFile))
+	d.token = m.Token
+	d.awaitRetention(m)
+	d.checkStreams(m)
+	d.checkTokens(m)
+	d.drain()
 }
 
 // testCopyContinues brings a release's backup copy up to date, and restores it.

@@ -22,6 +22,10 @@ func TestPostgresOfARelease(t *testing.T) {
 	nova := novabin.Current(t)
 	for _, release := range postgresReleases {
 		t.Run("opens "+release, func(t *testing.T) { t.Parallel(); testFixture(t, nova, release+onPostgres) })
+		t.Run("opens with --restore "+release, func(t *testing.T) { // as the shipped manifests do
+			t.Parallel()
+			testFixture(t, nova, release+onPostgres, "--restore")
+		})
 		t.Run("restores "+release, func(t *testing.T) { t.Parallel(); testRestore(t, nova, release+onPostgres) })
 	}
 }

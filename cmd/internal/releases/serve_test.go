@@ -64,5 +64,11 @@ func startServe(t *testing.T, nova novabin.Binary, cluster []string, flags ...st
 	t.Helper()
 	args := slices.Concat([]string{"serve", "--listen", "127.0.0.1:0", "--local-dials"}, cluster, flags)
 	p := novabin.Start(t, nova.Command(t, args...))
-	return &dev{t: t, nova: nova, cluster: cluster, child: p, url: p.Await(`serving.*(http://[\d.:]+)`)}
+	d := &dev{t: t, nova: nova, args: args, cluster: cluster, child: p}
+	const waiting = "run nova upgrade" // Only a server on PostgreSQL says so.
+	if p.Await(`(serving.*http://|`+waiting+`)`) == waiting {
+		output(t, d.operate("upgrade"))
+	}
+	d.url = p.Await(`serving.*(http://[\d.:]+)`)
+	return d
 }

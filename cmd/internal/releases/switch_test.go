@@ -69,9 +69,9 @@ func TestTheSwitch(t *testing.T) {
 
 	stop()
 	must(t, errors.Join(f.upgrade(), f.upgrade()))
-	f.checkStatus("format 3 backups")
+	f.checkStatus("format 4 backups")
 	for _, file := range marks {
-		if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), `"local (format 3: upgrade nova)"`) {
+		if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), `"local (format 4: upgrade nova)"`) {
 			t.Errorf("%s: %s, %v", file, text, err)
 		}
 	}
