@@ -286,10 +286,10 @@ func (d *Retention) afterTrim(now core.Ms, e *core.Env, due *Due) []core.Write {
 	switch id, byTrim := due.Trimmed(); {
 	case !byTrim && d.stream.Rev != 0 && !d.stream.Val.Deleted:
 		// The policy may have raised the watermark, and been replaced before the refs below it were retired.
-		return []core.Write{plan.ArmTrim(&e.Dials, id, 0, now)}
+		return []core.Write{plan.ArmTrim(&e.Dials, id, now)}
 	case d.trimmedSpans: // A rewrite that read the watermark before the trim may still copy them (F23).
 		at := plan.NextTrimPass(&e.Dials, now-d.spansNewest, max(now, due.At))
-		return []core.Write{core.If(d.stream.Version), plan.ArmTrim(&e.Dials, id, uint64(d.marker.Policy), at)}
+		return []core.Write{core.If(d.stream.Version), plan.ArmTrim(&e.Dials, id, at)}
 	case partlyDead:
 		return []core.Write{plan.ArmDailyGC(&e.Dials, id, now)}
 	case byTrim && d.point >= d.from: // Every ref was trimmed.

@@ -21,7 +21,7 @@ func newTrimLab(t *testing.T, maxAge core.Ms, times ...core.Ms) (*lab, format.En
 }
 
 func (l *lab) trimTo(record uint64) {
-	l.Edit(core.Put(keys.Trim(1), format.EncodeNumber(record)), plan.ArmTrim(&l.Dials, 1, record, l.Now))
+	l.Edit(core.Put(keys.Trim(1), format.EncodeNumber(record)), plan.ArmTrim(&l.Dials, 1, l.Now))
 }
 
 // passHours runs all duties once an hour.

@@ -61,7 +61,7 @@ func TestAnIdleTrimmedStreamWritesSeldom(t *testing.T) {
 	l.mintChain("s", 1, core.Standard)
 	l.addBatch("s", 1, false, []append1{{1, 1}}, []append1{{1, 1}})
 	l.PutRow(keys.Trim(1), format.EncodeNumber(1))
-	l.Edit(plan.ArmTrim(&l.Dials, 1, 1, l.Now))
+	l.Edit(plan.ArmTrim(&l.Dials, 1, l.Now))
 	l.startRetention()
 	before := l.Writes
 	l.RunFor(l.Dials.AgeCap[core.Standard])
@@ -69,7 +69,7 @@ func TestAnIdleTrimmedStreamWritesSeldom(t *testing.T) {
 		t.Errorf("%d writes until the age cap, and the markers %v", n, markers)
 	}
 	for range 50 { // Further trims share that marker.
-		l.Edit(plan.ArmTrim(&l.Dials, 1, 1, l.Now))
+		l.Edit(plan.ArmTrim(&l.Dials, 1, l.Now))
 		l.RunFor(2 * l.Dials.TrimBucket)
 	}
 	if markers := l.Keys("due/retention"); len(markers) != 1 {

@@ -15,7 +15,7 @@ func TestTrimmedObjectsGoWithoutAnAgePolicy(t *testing.T) {
 	l.create(1, 0)
 	trimmed, kept := l.settled(1, []int{2}), l.settled(1, []int{2})
 	l.catalog(1, trimmed, kept)
-	l.Edit(core.Put(keys.Trim(1), format.EncodeNumber(2)), plan.ArmTrim(&l.Dials, 1, 2, l.Now))
+	l.Edit(core.Put(keys.Trim(1), format.EncodeNumber(2)), plan.ArmTrim(&l.Dials, 1, l.Now))
 	l.Now += l.Dials.TrimBucket
 	l.settleDown()
 	l.settledCheck("end")

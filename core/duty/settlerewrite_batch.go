@@ -146,7 +146,7 @@ func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrit
 	t.Note(core.NoteMemberCovered, int64(len(all)-len(b.streams)))
 	switch {
 	case !byLinger:
-	case b.marker.Ready == plan.SpreadReady(d, &b.marker):
+	case b.marker.Spread:
 		b.keepTriggered(d, math.MaxInt64)
 	case dense: // To ask each stream whether it has crossed would read the whole backlog.
 		b.keepTriggered(d, plan.LeastToCross(d))

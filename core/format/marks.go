@@ -120,7 +120,7 @@ func (m BatchMarker) Encode() string {
 	w.class(m.Class)
 	w.ms(m.Birth)
 	w.ms(m.Ready)
-	w.flags(m.Crossing, m.Parked)
+	w.flags(m.Crossing, m.Parked, m.Spread)
 	w.ms(m.Missing)
 	w.uvarint(uint64(len(m.Slots)))
 	for i := range m.Slots {
@@ -142,7 +142,7 @@ func DecodeBatchMarker(v string) (BatchMarker, error) {
 	m.Class = r.class()
 	m.Birth = r.ms()
 	m.Ready = r.ms()
-	r.flags(&m.Crossing, &m.Parked)
+	r.flags(&m.Crossing, &m.Parked, &m.Spread)
 	m.Missing = r.ms()
 	if n := r.count(leastInventory); n > 0 {
 		m.Slots = make([]BatchSlot, n)

@@ -301,6 +301,7 @@ type BatchMarker struct {
 	Birth    core.Ms
 	Ready    core.Ms     // when the marker is ripe; its schedule row has the same time in its key
 	Crossing bool        // a stream crossed the size trigger in this batch
+	Spread   bool        `json:",omitzero"` // with Crossing: none has, but a chunk asks how far its stream is spread (plan.ChecksSpread)
 	Parked   bool        // the marker is parked: no schedule row stands for it
 	Missing  core.Ms     // since when slots of it are missing; 0: none is
 	Slots    []BatchSlot // ascending, at least one

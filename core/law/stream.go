@@ -179,7 +179,8 @@ func (j *Judge) judgeWalked(s *stream, bad []Breach) []Breach {
 // be the one.
 func (s *stream) retentionStands() bool {
 	return slices.ContainsFunc(s.markers, func(m streamMarker) bool {
-		return m.due.Queue == keys.Retention && (m.damaged || m.policy == s.desc.v.Policy)
+		_, kind := m.due.Retention()
+		return m.due.Queue == keys.Retention && (m.damaged || (kind == keys.ByAge && m.policy == s.desc.v.Policy))
 	})
 }
 

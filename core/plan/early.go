@@ -215,13 +215,6 @@ func ChecksSpread(d *core.Dials, c *format.Chunk) bool {
 	return every > 0 && c.First/every != c.End()/every
 }
 
-// SpreadReady is when a batch marker is ripe whose only crossing is a chunk that ChecksSpread.
-// The millisecond after the linger tells it from a marker in which a stream crossed the size
-// trigger, whose rewrite also has to read the refs of the streams that may have crossed.
-func SpreadReady(d *core.Dials, b *format.BatchMarker) core.Ms {
-	return Ready(d, b.Class, b.Birth, true) + 1
-}
-
 // LeastToCross is how many bytes a stream needs in a batch of many streams to be taken for one that has crossed the
 // size trigger: 8 KiB. A stream with less in each batch is spread long before it has enough for an object.
 func LeastToCross(d *core.Dials) int64 { return d.SizeTrigger / int64(2*d.SpreadSlots) }

@@ -30,12 +30,12 @@ func SleepingMarker(d *core.Dials, id uint64, s *format.Stream, at core.Ms) stri
 }
 
 // ArmWake returns what an absorb adds if the stream's marker may be asleep: a marker that wakes it
-// as the new records expire. Before is the writer record without them. See ArmTrim for the value.
+// as the new records expire. Before is the writer record without them.
 func ArmWake(d *core.Dials, id uint64, s *format.Stream, before *format.Writer, now core.Ms) []core.Write {
 	if !MaySleep(d, s) || before.End == 0 || now < before.Newest+s.MaxAge+d.Skew {
 		return nil
 	}
 	of := keys.WakeOf(id)
 	key := keys.DueRetention(keys.ShardOfStream(of, d.Shards), now+s.MaxAge, of)
-	return []core.Write{core.Put(key, format.RetentionMarker{Policy: uint32(before.End)}.Encode())}
+	return []core.Write{core.Put(key, format.RetentionMarker{}.Encode())}
 }

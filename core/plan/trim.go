@@ -7,12 +7,11 @@ import (
 )
 
 // ArmTrim puts the marker that brings the retention duty to what lies below a stream's
-// watermark. The trims of one Dials.TrimBucket share a marker. Its Policy field holds bits of the
-// watermark, because a verifier of format 1 reports two retention markers of the same policy.
-func ArmTrim(d *core.Dials, stream, watermark uint64, now core.Ms) core.Write {
+// watermark. The trims of one Dials.TrimBucket share a marker.
+func ArmTrim(d *core.Dials, stream uint64, now core.Ms) core.Write {
 	bucket, of := d.TrimBucket, keys.TrimOf(stream)
 	key := keys.DueRetention(keys.ShardOfStream(of, d.Shards), (now/bucket+1)*bucket, of)
-	return core.Put(key, format.RetentionMarker{Policy: uint32(watermark)}.Encode())
+	return core.Put(key, format.RetentionMarker{}.Encode())
 }
 
 // NextTrimPass is the time to give ArmTrim for a marker that waits for the rewrite of a span row. The

@@ -199,5 +199,5 @@ func raiseWatermark(d *core.Dials, id uint64, logged, descriptor, writer, curren
 	if stream, err := format.DecodeStream(descriptor); err != nil || stream.Deleted || to <= from {
 		return nil
 	}
-	return []core.Write{core.Put(keys.Trim(id), format.EncodeNumber(to)), plan.ArmTrim(d, id, to, now)}
+	return []core.Write{core.Put(keys.Trim(id), format.EncodeNumber(to)), plan.ArmTrim(d, id, now)}
 }

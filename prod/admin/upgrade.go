@@ -197,8 +197,7 @@ func (u *upgrade) armTrims(ctx context.Context) error {
 		for _, row := range rows {
 			from = row.Key + "\x00"
 			if id, err := keys.ParseTrim(row.Key); err == nil {
-				watermark, _ := format.DecodeNumber(row.Val) // The duty reads the row again, and reports damage.
-				markers = append(markers, plan.ArmTrim(&u.Dials, id, watermark, u.Now()))
+				markers = append(markers, plan.ArmTrim(&u.Dials, id, u.Now()))
 			}
 		}
 		if len(markers) > 0 {

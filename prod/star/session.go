@@ -201,7 +201,7 @@ func (s *Session) Trim(ctx context.Context, id, to uint64) (mark uint64, err err
 		err = records.ReasonError(m.Reason)
 	}
 	if err == nil && m.Watermark > 0 {
-		_, err = s.Commit(ctx, plan.ArmTrim(&s.Cluster.Dials, id, m.Watermark, cluster.WallClock()))
+		_, err = s.Commit(ctx, plan.ArmTrim(&s.Cluster.Dials, id, cluster.WallClock()))
 	}
 	return m.Watermark, err
 }

@@ -219,7 +219,7 @@ func shedTrimmed(s *sim.Sim, c *world.Change) {
 	}
 	s.CallAfter(0, func() {
 		if places := checks.PlacesOf(s.World, &s.Stores, id); places != nil && places[0].Chunks[0].First > places[0].First {
-			s.Intervene(core.Txn(coreplan.ArmTrim(&s.Dials, id, 0, s.Now())))
+			s.Intervene(core.Txn(coreplan.ArmTrim(&s.Dials, id, s.Now())))
 		}
 	})
 }
@@ -228,7 +228,7 @@ func shedTrimmed(s *sim.Sim, c *world.Change) {
 func armTrim(s *sim.Sim, c *world.Change) {
 	id, err := keys.ParseTrim(c.Key)
 	if e := s.LandingEffect(); err == nil && e != nil && e.Proc.Role(e.Path) == "trim" {
-		s.CallAfter(0, func() { s.Intervene(core.Txn(coreplan.ArmTrim(&s.Dials, id, 0, s.Now()))) })
+		s.CallAfter(0, func() { s.Intervene(core.Txn(coreplan.ArmTrim(&s.Dials, id, s.Now()))) })
 	}
 }
 
