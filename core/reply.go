@@ -17,7 +17,7 @@ type Reply struct {
 	Size    int64  // KStat, KReadTail: of the object
 	Val     string // KGet, KReadRange, KReadTail, KCreateUpload, KUploadPart, KCopyPart, KTake
 	Rows    []Row  // KScan; immutable
-	Items   []Item // KList, KListUploads; immutable
+	Items   []Item // KList, KListUploads; KTake: the log object for a slot to name, if any; immutable
 }
 
 // Row is the row that a KGet of key returned. An absent row has Rev 0.

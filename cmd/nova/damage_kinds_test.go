@@ -67,12 +67,13 @@ func newTerm(c *simulated, _ string) string {
 // newLogObject returns the only one that has the creation of a stream.
 func newLogObject(c *simulated, stream string) (object string) {
 	newSlot(c, stream) // The star has logged its chain.
-	c.await("all is logged", func() bool { return c.rows("change/") == nil })
+	isLogged := func() bool { return len(c.rows("change/")) == len(c.rows("change/nova/log/")) }
+	c.await("all is logged", isLogged)
 	before := c.objects("nova/log/*")
 	c.add(stream+"-logged", 0)
 	c.await("both buckets have the object", func() bool {
 		object = slices.Max(c.objects("nova/log/*"))
-		return c.content(inSecond(object)) != "" && !slices.Contains(before, object) && c.rows("change/") == nil
+		return c.content(inSecond(object)) != "" && !slices.Contains(before, object) && isLogged()
 	})
 	return object
 }
@@ -120,9 +121,6 @@ func (kind *objectKind) harmAndRepair(c *simulated, stream string, harm func(obj
 
 func (kind *objectKind) followAdvice(c *simulated, object string) {
 	key := keyOf(object)
-	if strings.HasPrefix(key, "nova/log/") { // Only the object itself knew its last field.
-		key = key[:strings.LastIndex(key, "-")]
-	}
 	out := c.output(kind.namedBy) // A bad copy beside an intact one is no failure.
 	if kind.audited {
 		defer c.start("auditor").stop()

@@ -32,25 +32,6 @@ func ChangeOf(row core.Row) (c Change, ok bool) {
 	return c, copied && (put || val == copyDeleted)
 }
 
-// timeKey is the last row of a log object that has changes. Its revision is a time after the changes
-// were made, and before this object let anybody act on them. Like the stamp's copy, it records no change.
-const timeKey = "time"
-
-func dated(copies []core.Row, at core.Ms) []core.Row {
-	if len(copies) == 0 {
-		return nil
-	}
-	return append(slices.Clip(copies), core.Row{Version: core.Version{Key: timeKey, Rev: int64(at)}})
-}
-
-// LoggedAt returns the time of a log object's rows, or 0 if it has none: releases up to 0.6 wrote none.
-func LoggedAt(rows []core.Row) core.Ms {
-	if n := len(rows); n > 0 && rows[n-1].Key == timeKey {
-		return core.Ms(rows[n-1].Rev)
-	}
-	return 0
-}
-
 func kindOf(key string) string {
 	kind, _, _ := strings.Cut(key, "/")
 	return kind

@@ -17,6 +17,7 @@
 //   - It holds a reply for as long as Gate.Holds says, and runs a Flush meanwhile. If that fails, the
 //     machine gets Unknown. So no machine acts on a change that a restore would undo.
 //     While Gate.Backlogged, it also flushes although no reply is held.
+//   - It passes each request for a star through Gate.NameLog.
 //   - It reads keys.StampKey in that way before it tells a client that something does not exist.
 //   - It renews a ReadLease with each confirmation, and holds the reply to an operation that NeedsLease
 //     until the lease covers it.
@@ -39,7 +40,8 @@
 //     metastore writes one too, to announce its revision. That stays until a later backup is whole.
 //   - log/ is written before a create, delete, change of settings or token, start or cut of a chain,
 //     first append on a star, or rewrite is acted on. Concurrent changes share an object, which stays
-//     until the oldest backup has them. Above 1,000 unlogged changes, new ones are not attempted.
+//     until the oldest backup has them, and which a later object names (names.go). Above 1,000 unlogged
+//     changes, new ones are not attempted.
 //   - gen/term-… is written to every bucket by each process before its first logged change. The next
 //     term replaces it.
 //   - gen/who-… is written by a restore, or a copied nova serve, that asks who runs, and alive/ by each

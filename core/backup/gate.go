@@ -21,6 +21,7 @@ type Gate struct {
 	read      int64   // flushes have read every change up to this revision; 0 after one has failed
 	stamp     int64   // the newest that the process has written
 	waiting   int     // changes that the last flush failed to log
+	newest    string  // the key of the newest log object with a change that is known to count
 }
 
 // Confirm takes Check.Confirmed.
@@ -137,6 +138,7 @@ func (g *Gate) EndFlush(f *Flush) {
 		return
 	}
 	g.seen, g.logged, g.waiting = max(g.seen, f.Covers), max(g.logged, f.Covers), 0
+	g.newest = max(g.newest, f.newest())
 }
 
 // Logged reports whether the log is complete up to a revision.

@@ -93,7 +93,7 @@ func (m *TakeTerm) Step(t core.Turn, e *core.Env) core.Verdict {
 			v = m.checkTermKept(t)
 		case termBeginLog:
 			key := keys.TermLog(e.Generation, m.stamp, keys.LogTermOf(m.row.Current))
-			v = m.write(t, e, standardOf(e, m.stores), key, format.EncodeRows(nil), expiry(&e.Dials, m.confirmed, t.Now))
+			v = m.write(t, e, standardOf(e, m.stores), key, format.LogObject{}.Encode(), expiry(&e.Dials, m.confirmed, t.Now))
 		case termDeleteEarlier: // The next term deletes what stays.
 			if _, answered := m.calls.Run(t, len(m.replaced), func(i int) core.Op { return core.Delete(m.replaced[i]) }); !answered {
 				return core.Working

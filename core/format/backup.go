@@ -65,25 +65,41 @@ func Unseal(key, object string) (val string, err error) {
 	return "", fmt.Errorf("%w: object %s does not decompress", ErrDamaged, key)
 }
 
-// EncodeRows is the value of a backup's part, or of an object of the change log.
+// EncodeRows is the value of a backup's part.
 func EncodeRows(rows []core.Row) string {
-	room := 0
+	w := beginValue(tagRows, roomOfRows(rows))
+	w.rows(rows)
+	return w.end()
+}
+
+// DecodeRows is the inverse of EncodeRows. Of a log object, it returns the copies.
+func DecodeRows(v string) ([]core.Row, error) {
+	if isLogObject(v) {
+		o, err := DecodeLogObject(v)
+		return o.Copies, err
+	}
+	r := openValue(tagRows, v)
+	rows := r.rows()
+	return rows, r.finish()
+}
+
+func roomOfRows(rows []core.Row) (room int) {
 	for i := range rows {
 		room += len(rows[i].Key) + len(rows[i].Val) + 10
 	}
-	w := beginValue(tagRows, room)
+	return room
+}
+
+func (w *writer) rows(rows []core.Row) {
 	w.size(int64(len(rows)))
 	for i := range rows {
 		w.text(rows[i].Key)
 		w.size(rows[i].Rev)
 		w.text(rows[i].Val)
 	}
-	return w.end()
 }
 
-// DecodeRows is the inverse of EncodeRows.
-func DecodeRows(v string) ([]core.Row, error) {
-	r := openValue(tagRows, v)
+func (r *reader) rows() []core.Row {
 	rows := make([]core.Row, r.count(3))
 	for i := range rows {
 		rows[i].Key = r.text()
@@ -91,7 +107,7 @@ func DecodeRows(v string) ([]core.Row, error) {
 		rows[i].Val = r.text()
 		r.check(i == 0 || rows[i-1].Key < rows[i].Key, "rows that do not ascend")
 	}
-	return rows, r.finish()
+	return rows
 }
 
 // Manifest describes a whole backup.

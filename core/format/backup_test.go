@@ -37,7 +37,7 @@ func FuzzBackupValues(f *testing.F) {
 	f.Add(Manifest{Parts: 2, Rows: 3, Bytes: 4, Took: 5, Cluster: "c", Stores: core.Stores{ByClass: [core.Classes][]core.Store{{"a"}}}}.Encode())
 	f.Add(Restored{Generation: 1, Rev: 2, At: 3, Swept: "data/"}.Encode())
 	f.Fuzz(func(t *testing.T, val string) {
-		if rows, err := DecodeRows(val); err == nil && EncodeRows(rows) != val {
+		if rows, err := DecodeRows(val); err == nil && !isLogObject(val) && EncodeRows(rows) != val {
 			t.Errorf("%q decodes to %v", val, rows)
 		}
 		if m, err := DecodeManifest(val); err == nil && m.Encode() != val {

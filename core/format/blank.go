@@ -29,7 +29,7 @@ func BlankTail(tail string, objectSize int64) string {
 // footer. DecodeFooter judges the blanked bytes as it judges the original.
 func BlankFooter(b string) string {
 	switch {
-	case len(b) < footerFrame || b[:len(footerMagic)] != footerMagic:
+	case len(b) < footerFrame || !hasFooterMagic(b):
 		return zeros(len(b))
 	case get32(b, len(b)-4) != crcString(b[:len(b)-4]):
 		return footerMagic + zeros(len(b)-len(footerMagic))

@@ -49,12 +49,13 @@ const (
 	tagEncryptedName
 	tagTerm
 	tagScrubProgress
+	tagLogObject
 )
 
 var tagNames = [...]string{"?", "ref row", "chain constants", "chain head", "chain cursors", "stream descriptor", "writer record",
 	"settle marker", "reap marker", "trim-check marker", "teardown marker", "batch marker", "intent", "parked marker", "number", "retention marker", "irrevocable record", "cluster",
 	"name", "basin", "star", "pause", "access token", "rows", "manifest", "restore", "damaged records", "damaged copies", "name of an encrypted stream", "term",
-	"progress of the scrub"}
+	"progress of the scrub", "log object"}
 
 // writer appends a value's fields: unsigned numbers as varints, signed numbers as
 // zigzag varints, strings after their length.

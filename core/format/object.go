@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"strconv"
+	"strings"
 
 	"nova/core"
 )
@@ -31,12 +32,14 @@ func (k ObjectKind) String() string {
 
 // An object is its chunks, then a footer, then a trailer. Numbers are big-endian.
 //
-//	footer:  magic, number of chunks (4 each), one entry a chunk (72), commands, CRC-32C of what comes before (4)
+//	footer:  magic, number of chunks (4 each), one entry a chunk (72), links, commands, CRC-32C of what comes before (4)
 //	entry:   stream, first (8 each), count, CRC-32C (4 each), offset, length, oldest, newest, first and last timestamp (8 each)
+//	links:   only with linkedMagic: first slot that is not acknowledged (8), length of a log object's key (1), the key
 //	command: index of its chunk (4), 1 if it fences (1), first number to keep (8), length of the token (1), the token
 //	trailer: magic (4), version, kind, two zeros, footer offset, footer length (8 each), CRC-32C of the footer, CRC-32C of what comes before (4 each)
 const (
 	footerMagic  = "nvF\x01"
+	linkedMagic  = "nvF\x02"
 	trailerMagic = "NOVA"
 	entrySize    = 72
 	commandSize  = 14 // without the token
@@ -85,7 +88,7 @@ func crcString(s string) uint32 {
 // EncodeFooter has made them. The zero Footer has no chunks.
 type Footer string
 
-// FooterSize is the length of a footer with n chunks and no commands.
+// FooterSize is the length of a footer with n chunks, and without links and commands.
 func FooterSize(n int) int64 { return int64(footerFrame + n*entrySize) }
 
 // Len is the number of chunks.
@@ -111,15 +114,12 @@ func (f Footer) Chunk(i int) Chunk {
 // Commands lists the commands of a slot's chunks, in the order of the chunks. Settled objects
 // have none: a command has taken effect before its chunk is rewritten.
 func (f Footer) Commands() []ChunkCommand {
-	if len(f) < footerFrame {
-		return nil
-	}
-	commands, _ := readCommands(string(f[footerHead+f.Len()*entrySize:len(f)-4]), f.Len())
+	_, encoded, _ := f.afterEntries()
+	commands, _ := readCommands(encoded, f.Len())
 	return commands
 }
 
-// readCommands reads what stands between a footer's entries and its checksum. It reports
-// whether that is sound.
+// readCommands reads the commands of a footer. It reports whether they are sound.
 func readCommands(b string, chunks int) (commands []ChunkCommand, sound bool) {
 	for last := -1; b != ""; {
 		if len(b) < commandSize || len(b) < commandSize+int(b[commandSize-1]) {
@@ -147,8 +147,15 @@ func (f Footer) Chunks() []Chunk {
 // EncodeFooter makes the footer of an object. The chunks must be in the order of
 // their bytes, and the commands in the order of the chunks. A token has at most 255 bytes.
 func EncodeFooter(chunks []Chunk, commands ...ChunkCommand) Footer {
-	b := make([]byte, 0, FooterSize(len(chunks)))
-	b = append(b, footerMagic...)
+	return encodeFooter(chunks, Links{}, commands)
+}
+
+func encodeFooter(chunks []Chunk, links Links, commands []ChunkCommand) Footer {
+	magic, size := footerMagic, FooterSize(len(chunks))
+	if links != (Links{}) {
+		magic, size = linkedMagic, size+int64(linksSize+len(links.Log))
+	}
+	b := append(make([]byte, 0, size), magic...)
 	b = put32(b, uint32(len(chunks)))
 	for i := range chunks {
 		c := &chunks[i]
@@ -162,6 +169,9 @@ func EncodeFooter(chunks []Chunk, commands ...ChunkCommand) Footer {
 		b = put64(b, uint64(c.Newest))
 		b = put64(b, c.FirstTimestamp)
 		b = put64(b, c.LastTimestamp)
+	}
+	if magic == linkedMagic {
+		b = links.appendTo(b)
 	}
 	for _, c := range commands {
 		b = put32(b, uint32(c.Chunk))
@@ -181,7 +191,7 @@ func DecodeFooter(b string) (Footer, error) {
 	switch {
 	case len(b) < footerFrame:
 		return "", damaged("footer", "no footer is %d bytes long", len(b))
-	case b[:len(footerMagic)] != footerMagic:
+	case !hasFooterMagic(b):
 		return "", damaged("footer", "wrong magic")
 	case get32(b, len(b)-4) != crcString(b[:len(b)-4]):
 		return "", damaged("footer", "wrong checksum")
@@ -196,10 +206,18 @@ func DecodeFooter(b string) (Footer, error) {
 		}
 		end = c.Off + c.Len
 	}
-	if _, sound := readCommands(b[footerHead+f.Len()*entrySize:len(b)-4], f.Len()); !sound {
+	_, commands, linksFit := f.afterEntries()
+	if !linksFit {
+		return "", damaged("footer", "its links are cut short")
+	}
+	if _, sound := readCommands(commands, f.Len()); !sound {
 		return "", damaged("footer", "its commands are cut short, out of order, or of no chunk")
 	}
 	return f, nil
+}
+
+func hasFooterMagic(b string) bool {
+	return strings.HasPrefix(b, footerMagic) || strings.HasPrefix(b, linkedMagic)
 }
 
 // end is the offset after the last chunk's bytes.
@@ -225,7 +243,10 @@ func EncodeTrailer(kind ObjectKind, w FooterWindow, footer Footer) string {
 // EncodeTail makes the footer and the trailer that follow bodyLen bytes of chunks. w is
 // where the footer lies.
 func EncodeTail(kind ObjectKind, bodyLen int64, chunks []Chunk, commands ...ChunkCommand) (tail string, w FooterWindow) {
-	f := EncodeFooter(chunks, commands...)
+	return tailOf(kind, bodyLen, EncodeFooter(chunks, commands...))
+}
+
+func tailOf(kind ObjectKind, bodyLen int64, f Footer) (tail string, w FooterWindow) {
 	w = FooterWindow{Off: bodyLen, Len: int64(len(f))}
 	return string(f) + EncodeTrailer(kind, w, f), w
 }
@@ -290,7 +311,8 @@ func footerWindow(trailer string, objectSize int64) (w FooterWindow, ok bool) {
 }
 
 // EncodeFence makes the bytes of a fence: an object without chunks, whose body names the
-// slot that it closes. All fences of one slot are the same bytes.
+// slot that it closes. All fences of one slot are the same bytes. Its mark is the kind in its
+// trailer. A slot may have the same size.
 func EncodeFence(star string, epoch, slot uint64) string {
 	body := "fence " + strconv.FormatUint(epoch, 10) + " " + strconv.FormatUint(slot, 10) + " " + star
 	tail, _ := EncodeTail(FenceObject, int64(len(body)), nil)

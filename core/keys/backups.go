@@ -41,7 +41,7 @@ func (c *keyReader) revision(prefix string) (generation uint32, rev int64) {
 }
 
 // Log is an object of the change log, which completes it up to a revision of the stamp. A flush
-// may find fewer rows than another of the same stamp, so their number is part of the key.
+// may find fewer rows than another of the same stamp, so a count of them is part of the key.
 func Log(generation uint32, stamp int64, rows int) string {
 	return string(appendHex(append(appendRevision(LogsPrefix, generation, stamp), '-'), uint64(rows), hexWidth32))
 }

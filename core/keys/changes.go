@@ -7,6 +7,7 @@ const (
 	StampKey = "stamp"
 	// ChangePrefix begins the copy of a row that is not known to be in the change log yet. No row has
 	// the prefix alone as its key: a transaction compares that key to have its watermark logged.
+	// Followed by the key of a log object, it is a row that asks the next flush to name that object.
 	ChangePrefix = "change/"
 	// RestoringKey exists while a restore fills the metastore, and names the attempt.
 	RestoringKey = "restoring"

@@ -18,6 +18,10 @@ type Recent struct {
 	chains []chain              // that the backup has, or the log begins
 
 	pipelines map[uint64]uint64 // by epoch
+
+	since keys.Backup
+	logs  []string // that TakeLog has had
+	links []backup.Link
 }
 
 type chain struct {
@@ -29,7 +33,7 @@ type slotRange struct{ from, end uint64 }
 
 // NewRecent takes the backup that Select has chosen.
 func NewRecent(b keys.Backup) *Recent {
-	return &Recent{logEnd: keys.LogEnd(b.Generation, b.Rev), slots: map[uint64]slotRange{}, pipelines: map[uint64]uint64{}}
+	return &Recent{since: b, logEnd: keys.LogEnd(b.Generation, b.Rev), slots: map[uint64]slotRange{}, pipelines: map[uint64]uint64{}}
 }
 
 // Log returns those of the chosen objects that are the log after the backup.
@@ -50,6 +54,17 @@ func (r *Recent) Take(row core.Row) {
 		r.chains = append(r.chains, chain{star, epoch})
 	}
 }
+
+// TakeLog takes the objects of Log in their order, once Take has had all of the backup.
+func (r *Recent) TakeLog(key string, object *format.LogObject) {
+	r.logs, r.links = append(r.logs, key), append(r.links, backup.LinksIn(key, object, r.since)...)
+	for _, row := range object.Copies {
+		r.TakeChange(row)
+	}
+}
+
+// Holes returns the objects that the log names and lacks.
+func (r *Recent) Holes() []string { return backup.Unlisted(r.logs, r.links) }
 
 // TakeChange takes a row of the later log, once Take has had all of the backup.
 func (r *Recent) TakeChange(row core.Row) {
@@ -121,14 +136,19 @@ func (r *Recent) Missing(chosen []core.Item) (lost, gaps []string) {
 	return lost, gaps
 }
 
-// WasCommitted reports whether a slot lies at least a pipeline beyond one of the gaps that Missing has returned.
-// A crash leaves no such gap. At any other, the server and a restore cut the chain.
-func (r *Recent) WasCommitted(gap string, chosen []core.Item) bool {
-	star, epoch, missing, _ := keys.ParseSlot(gap) // Missing has made the key.
-	from, _ := find(chosen, keys.Slot(star, epoch, missing+r.pipelines[epoch]))
+// Behind returns the chosen objects that follow a gap in its chain.
+func Behind(gap string, chosen []core.Item) []core.Item {
+	from, _ := find(chosen, gap)
 	end, _ := find(chosen, keys.PrefixEnd(folder(gap)))
-	return slices.ContainsFunc(chosen[from:end], func(item core.Item) bool {
-		_, _, slot, _ := keys.ParseSlot(item.Key) // Select leaves out other keys.
-		return item.Size != int64(len(format.EncodeFence(star, epoch, slot)))
-	})
+	return chosen[from:end]
+}
+
+// Proves reports whether an object behind one of the gaps that Missing has returned shows that the missing slot was
+// committed. A crash leaves no such gap. At any other, the server and a restore cut the chain. The tail of a
+// damaged object is zero.
+func (r *Recent) Proves(gap, key string, tail *format.Tail) bool {
+	_, epoch, missing, _ := keys.ParseSlot(gap) // Missing has made the key.
+	_, _, slot, _ := keys.ParseSlot(key)        // Select leaves out other keys.
+	isFar := slot >= missing+r.pipelines[epoch]
+	return tail.Kind != format.FenceObject && (isFar || tail.Footer.Links().Acked > missing)
 }

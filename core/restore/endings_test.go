@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"nova/core"
@@ -25,7 +26,8 @@ type ending struct {
 	nextIsCut bool
 	overtaken bool // a restore has fenced the chain first, so there is no next one
 	lost      logged
-	past      bool // the restore is one to an earlier time
+	lostKey   string // of that object, once the ending is played
+	past      bool   // the restore is one to an earlier time
 }
 
 // lateWrite is when the other replicas of the slot in flight land.
@@ -37,7 +39,7 @@ const (
 	afterPurge lateWrite = "after the purge"
 )
 
-// logged is what a log object holds.
+// logged is what a log object or a slot holds.
 type logged string
 
 const (
@@ -47,6 +49,8 @@ const (
 	oldCut    logged = "the old cut"
 	nextMint  logged = "the next mint"
 	nextCut   logged = "the next cut"
+	aSlot     logged = "a slot of the old chain"
+	nextSlot  logged = "a slot of the next chain"
 )
 
 // inFlight is the number of the old chain's last slot.
@@ -79,7 +83,7 @@ func allEndings() []ending {
 		all[i].next = 3 - all[i].old
 	}
 	all = vary(all, func(x *ending) *bool { return &x.nextIsCut }, false, true)
-	all = vary(all, func(x *ending) *logged { return &x.lost }, nothing, theCreate, oldMint, oldCut, nextMint, nextCut)
+	all = vary(all, func(x *ending) *logged { return &x.lost }, nothing, theCreate, oldMint, oldCut, nextMint, nextCut, aSlot, nextSlot)
 	all = slices.DeleteFunc(all, func(x ending) bool { return x.lost == nextCut && !x.nextIsCut })
 	return append(vary(all, func(x *ending) *bool { return &x.past }, false, true), overtaken...)
 }
@@ -104,12 +108,21 @@ func (x *ending) play(c *cluster, id uint64) (acked []uint64, until core.Ms) {
 	if x.next > x.old {
 		mintNext()
 	}
+	c.claim(id, "next", x.next)
+	c.inFlight = 0
 	c.putSlots("next", x.next, 0, cut, 2, id)
 	if x.nextIsCut {
 		c.cut("next", x.next, 2)
 		logs[nextCut] = c.newestLog()
 	}
-	c.remove(logs[x.lost])
+	x.lostKey = logs[x.lost]
+	if x.lost == aSlot {
+		x.lostKey = keys.Slot("old", x.old, 0)
+	}
+	if x.lost == nextSlot {
+		x.lostKey = keys.Slot("next", x.next, 0)
+	}
+	c.remove(x.lostKey)
 	c.Now += 2 * c.Dials.Skew
 	return append(slices.Repeat([]uint64{x.old}, int(cut)), x.next, x.next), c.Now
 }
@@ -159,6 +172,11 @@ func (x *ending) endOldChain(c *cluster, id uint64) (cut uint64) {
 	return cut
 }
 
+// claim logs the stamp with which a star takes a stream, before it writes the stream's first slot.
+func (c *cluster) claim(id uint64, star string, epoch uint64) {
+	c.change(core.Put(keys.Writer(id), format.Writer{Star: star, Epoch: epoch}.Encode()))
+}
+
 // epochsOf returns the epoch of the chain that has each record of a stream.
 func (c *cluster) epochsOf(stream uint64) (epochs []uint64) {
 	for _, row := range c.Rows(keys.RefRange(stream, 0)) {
@@ -185,19 +203,19 @@ func (x *ending) try(t *testing.T) string {
 	got := c.epochsOf(id)
 	common := min(len(got), len(acked))
 	isWhole := common == len(acked) && slices.Equal(got[:common], acked)
-	// A recovery searches for no chain. docs/deleting.md names that limit.
-	isUnnoticed := x.past && x.lost == nextMint && !x.nextIsCut
 	switch {
 	case v != core.Done:
 		return "refuses: " + report.Why
 	case report.Losses != nil && x.lost == nothing:
 		return "reports a false loss"
+	case x.lostKey != "" && x.lost != nextCut && !strings.Contains(strings.Join(report.Losses, "\n"), x.lostKey): // Nothing follows the next cut.
+		return "does not name that object"
 	case !isWhole && x.lost == oldCut && report.OfStreams == nil:
 		return "does not name the stream whose records it lacks"
 	case report.Losses != nil:
 	case !slices.Equal(got[:common], acked[:common]):
 		return "silently replaces records"
-	case !isWhole && !isUnnoticed:
+	case !isWhole:
 		return "silently lacks records"
 	}
 	return ""

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"nova/core"
@@ -55,7 +56,7 @@ func TestAChangeWithoutATimeIsReported(t *testing.T) {
 	val, _ := format.Unseal(key, c.Land(core.ReadTail(core.Obj{Store: "a", Key: key}, format.MaxSealed)).Val)
 	rows, _ := format.DecodeRows(val)
 	c.remove(key)
-	c.World.PutObject("a", key, world.Literal(format.Seal(key, format.EncodeRows(rows[:len(rows)-1]))), c.Now)
+	c.World.PutObject("a", key, world.Literal(format.Seal(key, format.EncodeRows(rows))), c.Now)
 	if report, v := c.past(c.Now); v != core.Broken || len(report.Losses) != 1 {
 		t.Errorf("it ends %s: %+v", v, report)
 	}
@@ -68,9 +69,9 @@ func TestAChangeHasTheEarliestTimeOfItsReplicas(t *testing.T) {
 	key, until := c.newestLog(), c.Now
 	c.Now += 1000
 	val, _ := format.Unseal(key, c.Land(core.ReadTail(core.Obj{Store: "a", Key: key}, format.MaxSealed)).Val)
-	rows, _ := format.DecodeRows(val)
-	rows[len(rows)-1].Rev = int64(c.Now)
-	c.World.PutObject("a", key, world.Literal(format.Seal(key, format.EncodeRows(rows))), c.Now)
+	object, _ := format.DecodeLogObject(val)
+	object.At = c.Now
+	c.World.PutObject("a", key, world.Literal(format.Seal(key, object.Encode())), c.Now)
 	if report, v := c.past(until); v != core.Done || !c.HasRow(keys.Stream(id)) {
 		t.Errorf("it ends %s with the streams %v: %+v", v, c.Keys("stream/"), report)
 	}
@@ -168,7 +169,8 @@ func TestARestoreToATimeReportsRecordsWithoutTheirStream(t *testing.T) {
 		for _, beyondSkew := range []core.Ms{0, 1} {
 			c := newCluster(t)
 			c.fill(create(c), 2)
-			if report, _ := c.past(c.Now + c.Dials.Skew + beyondSkew); len(report.Losses) != int(beyondSkew) {
+			report, _ := c.past(c.Now + c.Dials.Skew + beyondSkew)
+			if strings.Contains(strings.Join(report.Losses, "\n"), "lacks the creation") != (beyondSkew > 0) {
 				t.Errorf("a creation that is %s, with records from %d ms beyond the skew: %+v", name, beyondSkew, report)
 			}
 		}

@@ -217,8 +217,8 @@ func TestALostDeletionLeavesTheNameToTheStreamThatWasLoggedLater(t *testing.T) {
 	c.fill(live, 3)
 	c.Meta = world.Meta{}
 	report, v := c.restore(Order{AcceptLoss: true})
-	if want := streamName(deleted, "b", "s"); v != core.Done || len(report.Losses) != 1 || !strings.Contains(report.Losses[0], want) {
-		t.Errorf("the restore ends %s with the losses %q, want only the deletion of %s", v, report.Losses, want)
+	if want := streamName(deleted, "b", "s"); v != core.Done || len(report.Losses) != 2 || !strings.Contains(report.Losses[0], want) {
+		t.Errorf("the restore ends %s with the losses %q, want only the deletion of %s and its log object", v, report.Losses, want)
 	}
 	c.wantEnd(live, 3)
 }

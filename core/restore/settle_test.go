@@ -107,7 +107,7 @@ func TestAMissingCreateBelowALoggedOneIsReported(t *testing.T) {
 		c.create(fmt.Sprint("later-", i))
 	}
 	c.fill(id, 1)
-	c.restoreWith("lacks the creation of stream 1:")
+	c.restoreWith("is missing", "lacks the creation of stream 1:")
 }
 
 // The backup was taken during an absorb. No later slot proves the lost one committed.

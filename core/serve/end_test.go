@@ -67,7 +67,7 @@ func TestFindEndAfterALoss(t *testing.T) {
 func TestFindEndReadsNoKnownSlot(t *testing.T) {
 	w, id, _, slot := unabsorbedStream(t)
 	first := foundEnd(w, id, nil)
-	three := 3 * len(first.Footers.Footers[0])
+	three := len(first.Footers.Footers[0] + first.Footers.Footers[1] + first.Footers.Footers[2])
 	known := KnownFooters{{Star: "other", Footers: first.Footers.Footers}}.With(first.Footers, three)
 	if len(known) != 1 || len(known[0].Footers) != 3 {
 		t.Fatalf("room for three footers keeps %+v", known)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"nova/core"
+	"nova/core/format"
 )
 
 // intake takes requests, one at a time.
@@ -12,8 +13,9 @@ type intake struct {
 	again   []Request // appends of an epoch that was given up, in order; they get their places before any other; immutable
 	held    bool      // request has no place yet: nothing more is taken until it has one
 	request Request
-	claimed bool // the append that is next has asked for claims
-	claims  int  // those of them that have not ended
+	claimed bool   // the append that is next has asked for claims
+	claims  int    // those of them that have not ended
+	logged  string // see format.Links.Log
 }
 
 // takeRequests takes requests and finds each its place, and reports progress. An append
@@ -46,6 +48,9 @@ func (s *Star) takeRequests(t core.Turn, e *core.Env) (moved bool) {
 		moved = true
 		if reply.Outcome != core.OK {
 			continue
+		}
+		if len(reply.Items) > 0 {
+			in.logged = reply.Items[0].Key
 		}
 		r, err := DecodeRequest(reply.Val)
 		if err != nil {
@@ -110,7 +115,8 @@ func (s *Star) place(t core.Turn, e *core.Env, r Request) bool {
 // those are lost, a client was told of records that never were.
 func (s *Star) submit(t core.Turn, e *core.Env, r Request) {
 	p := &s.pipeline
-	switch slot := s.streams.newSlot(r, s.chain.Epoch, p.next, t.Now+e.Dials.Skew); {
+	links := format.Links{Acked: p.first, Log: s.intake.logged}
+	switch slot := s.streams.newSlot(r, s.chain.Epoch, p.next, links, t.Now+e.Dials.Skew); {
 	case len(slot.chunks) > 0:
 		p.add(slot)
 	case p.first == p.next:

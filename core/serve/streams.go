@@ -77,7 +77,7 @@ func (s *openStream) resume(before *openStream) {
 
 // newSlot makes a slot of an append. A slot without chunks is none: its acks say why each
 // chunk was refused.
-func (b *openStreams) newSlot(r Request, epoch, number uint64, limit core.Ms) pendingSlot {
+func (b *openStreams) newSlot(r Request, epoch, number uint64, links format.Links, limit core.Ms) pendingSlot {
 	s := pendingSlot{number: number, request: r, acks: make([]Ack, len(r.Chunks))}
 	size := int64(0)
 	var ended []uint64 // sessions of which a chunk was refused, ascending
@@ -118,7 +118,7 @@ func (b *openStreams) newSlot(r Request, epoch, number uint64, limit core.Ms) pe
 		s.streams = toldStreams(r.Chunks, s.acks)
 		slices.Sort(s.streams)
 		s.streams = slices.Compact(s.streams)
-		s.tail, s.window = format.EncodeTail(format.SlotObject, size, s.chunks, commands...)
+		s.tail, s.window = format.EncodeSlotTail(size, s.chunks, links, commands...)
 	}
 	return s
 }

@@ -30,47 +30,22 @@ func (s *scrub) absentManifests(ctx context.Context, retained []keys.Backup) (ab
 	return absent[:min(len(absent), backup.Retained-len(retained))]
 }
 
-// loggedRows returns the rows of etcd that have changed since a backup, and whose change was in the
-// log before this call.
-func (s *scrub) loggedRows(ctx context.Context, since keys.Backup) (logged map[core.Version]bool, err error) {
-	if since.Generation != s.c.Generation {
-		return nil, nil
+// namedLogs returns the log objects after a key that the metastore or one of the listed objects names.
+func (s *scrub) namedLogs(ctx context.Context, listed []string, after string) (named []string, err error) {
+	const prefix = keys.ChangePrefix + keys.LogsPrefix
+	if _, err := s.c.Rows(ctx, 0, prefix, keys.PrefixEnd(prefix), func(r core.Row) error {
+		named = append(named, strings.TrimPrefix(r.Key, keys.ChangePrefix))
+		return nil
+	}); err != nil {
+		return nil, err
 	}
-	logged = map[core.Version]bool{}
-	var rev int64
-	for _, prefix := range []string{"basin/", "chain/", "stream/", "token/", keys.ChangePrefix} {
-		rev, err = s.c.Rows(ctx, rev, prefix, keys.PrefixEnd(prefix), func(r core.Row) error {
-			if key, waits := strings.CutPrefix(r.Key, keys.ChangePrefix); waits {
-				delete(logged, core.Version{Key: key, Rev: r.Rev})
-			} else if _, copied := backup.Amend([]core.Write{core.Put(r.Key, r.Val)}); copied && r.Rev > since.Rev {
-				logged[r.Version] = true
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return logged, nil
-}
-
-// absentLogs returns a key for each revision of which the whole log lacks a row. The lost object's own
-// key may have had a later revision, and another last field.
-func (s *scrub) absentLogs(ctx context.Context, log []string, logged map[core.Version]bool) (absent []string, err error) {
-	for page := range slices.Chunk(log, scrubPage()) {
-		if len(logged) == 0 {
-			break
-		}
+	for page := range slices.Chunk(listed, scrubPage()) {
 		var reads core.Group[backup.Read]
 		if err := s.host.Run(ctx, func(t core.Turn) bool {
 			return reads.Run(t, len(page), scrubWidth, func(i int, read *backup.Read, t core.Turn) bool {
-				rows, v := read.Rows(t, s.c.Stores.ByClass[core.Standard], page[i])
-				if v == core.Again || v == core.Broken { // It may have any row, and its own check reports it.
-					clear(logged)
-				}
-				for _, row := range rows {
-					change, _ := backup.ChangeOf(row)
-					delete(logged, change.Version)
+				object, v := read.Log(t, s.c.Stores.ByClass[core.Standard], page[i]) // Its own check reports an unreadable one.
+				for _, name := range object.Earlier {
+					named = append(named, name.Key)
 				}
 				return v != core.Working
 			})
@@ -78,10 +53,7 @@ func (s *scrub) absentLogs(ctx context.Context, log []string, logged map[core.Ve
 			return nil, err
 		}
 	}
-	for row := range logged {
-		absent = append(absent, keys.Log(s.c.Generation, row.Rev, 1))
-	}
-	return absent, nil
+	return slices.DeleteFunc(named, func(key string) bool { return key < after }), nil
 }
 
 // termObject returns the object of etcd's term, unless there is none or the next is being taken.

@@ -65,13 +65,13 @@ func (s *scrub) checkGeneration(ctx context.Context) {
 
 // logObjects returns the objects that the change log has since a backup, or should have.
 func (s *scrub) logObjects(ctx context.Context, since keys.Backup) ([]string, error) {
-	logged, err := s.loggedRows(ctx, since)
-	log, complete := s.listOwn(ctx, keys.LogsPrefix, keys.LogEnd(since.Generation, since.Rev))
-	if err != nil || !complete {
-		return log, err
+	after := keys.LogEnd(since.Generation, since.Rev)
+	log, complete := s.listOwn(ctx, keys.LogsPrefix, after)
+	if !complete {
+		return log, nil
 	}
-	absent, err := s.absentLogs(ctx, log, logged)
-	return append(log, absent...), err
+	named, err := s.namedLogs(ctx, log, after)
+	return append(log, named...), err
 }
 
 // listOwn returns the keys under a prefix in any standard store, ascending.

@@ -24,7 +24,8 @@ const (
 // changeCache answers backup.ScanChanges from memory while the process is busy. In etcd that scan visits
 // every copy that was deleted since the last compaction, so it gets slower with each new stream.
 //
-// Invariant: an answer is the range at one revision, which has every put that preceded the request.
+// Invariant: an answer is the range at one revision, which has every copy that was put before the request. If
+// everything is logged, it may leave out what a flush does not need then.
 //  1. Read the stamp's copy, which is put with every other copy, and the two other rows of the range.
 //  2. Wait until the cache has reached the newest of their revisions, and take its rows.
 //  3. If they came after that read was sent, read again: they may be from another etcd.

@@ -168,6 +168,8 @@ func (g *Gate) Perform(ctx context.Context, op core.Op, send func(core.Op) core.
 	switch {
 	case op.Kind == core.KTake && op.Key == core.FloorQueue:
 		return core.Reply{Val: g.currentFloor(ctx).Encode()}
+	case op.Kind == core.KTake:
+		return g.nameLog(&op, send(op))
 	case op.Kind == core.KTxn:
 		if _, stamped := backup.Amend(op.Txn); stamped {
 			return g.commitChange(ctx, op, send)
@@ -178,6 +180,14 @@ func (g *Gate) Perform(ctx context.Context, op core.Op, send func(core.Op) core.
 		return send(op)
 	}
 	return g.sendAdmitted(ctx, op, send)
+}
+
+// nameLog returns a request with the name of the newest log object, for the star's next slot.
+func (g *Gate) nameLog(op *core.Op, request core.Reply) core.Reply {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.rules.NameLog(op, &request)
+	return request
 }
 
 // sendAdmitted applies the rules of backup.Gate to an operation and its reply.

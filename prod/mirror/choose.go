@@ -32,7 +32,7 @@ func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror
 		return nil, nil, fmt.Errorf("%s has %d objects, and a copy at most %d: have the store replicate them", c.from.Place(), len(chosen), mostObjects)
 	}
 	for _, item := range listings.Meanwhile(chosen) {
-		if rows, err := c.changes(ctx, item); err != nil || mirror.CutsChain(rows) {
+		if object, err := c.readLog(ctx, item); err != nil || mirror.CutsChain(object.Copies) {
 			return nil, nil, cmp.Or(err, errChanged)
 		}
 	}
@@ -56,13 +56,11 @@ func (c *copier) choose(ctx context.Context) (chosen []core.Item, recent *mirror
 // checkRemovals refuses to remove from a copy what the source should still have.
 func (c *copier) checkRemovals(ctx context.Context, removals []string, chosen []core.Item, recent *mirror.Recent) error {
 	for _, item := range recent.Log(chosen) {
-		rows, err := c.changes(ctx, item)
+		object, err := c.readLog(ctx, item)
 		if err != nil {
 			return err
 		}
-		for _, row := range rows {
-			recent.TakeChange(row)
-		}
+		recent.TakeLog(item.Key, &object)
 	}
 	if recent.MayBeOutdated(removals, c.goneMeanwhile) {
 		return errChanged
@@ -107,8 +105,11 @@ func (s patientStore) rows(ctx context.Context, listed []core.Item, key string) 
 	return format.DecodeRows(val)
 }
 
-// changes reads an object of the source's change log.
-func (c *copier) changes(ctx context.Context, item core.Item) ([]core.Row, error) {
-	rows, err := c.from.rows(ctx, []core.Item{item}, item.Key)
-	return rows, c.unlessAccepted(err)
+// readLog reads an object of the source's change log. A damaged one is empty, if its loss is accepted.
+func (c *copier) readLog(ctx context.Context, item core.Item) (format.LogObject, error) {
+	val, err := c.from.unseal(ctx, []core.Item{item}, item.Key)
+	if err != nil {
+		return format.LogObject{}, c.unlessAccepted(err)
+	}
+	return format.DecodeLogObject(val)
 }

@@ -179,6 +179,9 @@ func (c *copier) run(ctx context.Context) error {
 	if err := c.checkRemovals(ctx, plan.Removals(), chosen, recent); err != nil {
 		return err
 	}
+	if err := c.checkLog(ctx, recent); err != nil {
+		return err
+	}
 	if err := c.checkSlots(ctx, chosen, recent); err != nil {
 		return err
 	}

@@ -63,6 +63,18 @@ func (c *copier) spares(key string, err error) bool {
 	return true
 }
 
+// checkLog looks for holes in the change log, at which a restore of the copy would refuse.
+func (c *copier) checkLog(ctx context.Context, recent *mirror.Recent) error {
+	holes := recent.Holes()
+	switch {
+	case len(holes) == 0:
+		return nil
+	case c.appears(ctx, holes[0]): // It has landed during the listing.
+		return errChanged
+	}
+	return c.lacks(holes[0])
+}
+
 // checkSlots looks for missing slots that the backup does not know.
 func (c *copier) checkSlots(ctx context.Context, chosen []core.Item, recent *mirror.Recent) error {
 	lost, gaps := recent.Missing(chosen)
@@ -70,13 +82,17 @@ func (c *copier) checkSlots(ctx context.Context, chosen []core.Item, recent *mir
 		return c.lacks(lost[0])
 	}
 	for _, gap := range gaps {
-		switch {
-		case !slices.Contains(c.gaps, gap):
-			if !c.appears(ctx, gap) { // The chain may have been cut there meanwhile.
-				c.gaps = append(c.gaps, gap)
-				return errChanged
+		if !slices.Contains(c.gaps, gap) {
+			if c.appears(ctx, gap) {
+				continue
 			}
-		case !recent.WasCommitted(gap, chosen) && c.isStopped(): // A star that runs would have written the slot by now.
+			c.gaps = append(c.gaps, gap) // The chain may have been cut there meanwhile.
+			return errChanged
+		}
+		switch committed, err := c.wasCommitted(ctx, gap, chosen, recent); {
+		case err != nil:
+			return err
+		case !committed && c.isStopped(): // A star that runs would have written the slot by now.
 			c.Log.Warn("no server runs, and its last slots have a gap, as is normal after a crash: a restore ends before it", "missing", gap)
 		case c.AcceptLoss:
 			return c.lacks(gap)
@@ -85,6 +101,20 @@ func (c *copier) checkSlots(ctx context.Context, chosen []core.Item, recent *mir
 		}
 	}
 	return nil
+}
+
+// wasCommitted reports whether a later slot proves that the slot of a gap was committed.
+func (c *copier) wasCommitted(ctx context.Context, gap string, chosen []core.Item, recent *mirror.Recent) (bool, error) {
+	for _, item := range mirror.Behind(gap, chosen) {
+		tail, _, err := c.from.readTail(ctx, item)
+		if err != nil && !errors.Is(err, errDamaged) {
+			return false, err
+		}
+		if recent.Proves(gap, item.Key, &tail) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // gapWait is how long a slot may take after a later one. It also lets an auditor cut the chain of a dead star.

@@ -88,7 +88,12 @@ func (s patientStore) loadParts(ctx context.Context, item core.Item) (object, er
 
 // readChunks returns the chunks with bytes in an object's footer, in their order, and the bytes of footer and trailer.
 func (s patientStore) readChunks(ctx context.Context, item core.Item) (chunks []format.Chunk, checked string, err error) {
-	var tail format.Tail
+	tail, checked, err := s.readTail(ctx, item)
+	return slices.DeleteFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return c.Len == 0 }), checked, err
+}
+
+// readTail returns an object's footer and trailer, and their bytes. With an error, the tail is zero.
+func (s patientStore) readTail(ctx context.Context, item core.Item) (tail format.Tail, checked string, err error) {
 	for _, withFooter := range []bool{false, true} {
 		n := format.TrailerSize + tail.Window.Len
 		if checked, err = s.read(ctx, item.Key, item.Size-n, n, func(text string) bool {
@@ -96,10 +101,10 @@ func (s patientStore) readChunks(ctx context.Context, item core.Item) (chunks []
 			tail, err = format.ParseTail(text, item.Size)
 			return err == nil && tail.Whole == withFooter
 		}); err != nil {
-			return nil, "", err
+			return format.Tail{}, "", err
 		}
 	}
-	return slices.DeleteFunc(tail.Footer.Chunks(), func(c format.Chunk) bool { return c.Len == 0 }), checked, nil
+	return tail, checked, nil
 }
 
 // cutShort is the error for an object that has ended before its listed size. The next listing has its new size.

@@ -109,6 +109,8 @@ func verifyBackup(ctx context.Context, c *cluster.Buckets, b keys.Backup, v *Bac
 
 // verifyLog adds to a verdict. It also returns an error if some of the problems are only a lack of answers.
 func verifyLog(ctx context.Context, c *cluster.Buckets, store core.Store, since keys.Backup, v *BackupVerdict) (undecided error) {
+	var listed []string
+	var links []backup.Link
 	for after, more := keys.LogEnd(since.Generation, since.Rev), true; more; {
 		page, err := c.Routes[store].Do(ctx, core.List(store, keys.LogsPrefix, after, 1000), nil)
 		if page.Outcome != core.OK {
@@ -122,20 +124,45 @@ func verifyLog(ctx context.Context, c *cluster.Buckets, store core.Store, since 
 			}
 			after = item.Key
 		}
-		_, problems, err := countRows(ctx, c, objects, 64)
+		problems, err := readEach(ctx, c, objects, logsAbreast, func(read *backup.Read, t core.Turn, stores []core.Store, key string) core.Verdict {
+			object, verdict := read.Log(t, stores, key)
+			links = append(links, backup.LinksIn(key, &object, since)...)
+			return verdict
+		})
 		v.LogObjects, v.Problems, more = v.LogObjects+len(objects), append(v.Problems, problems...), page.More
-		undecided = cmp.Or(undecided, err)
+		listed, undecided = append(listed, objects...), cmp.Or(undecided, err)
 	}
-	return undecided
+	_, problems, err := countRows(ctx, c, backup.Unlisted(listed, links), logsAbreast) // Another store may have them.
+	v.Problems = append(v.Problems, problems...)
+	return cmp.Or(undecided, err)
 }
 
-// countRows reads parts or log objects. undecided is one of the problems that are no damage, or nil.
+// logsAbreast is how many log objects a check reads at once.
+const logsAbreast = 64
+
+// countRows reads parts or log objects: see readEach.
 func countRows(ctx context.Context, c *cluster.Buckets, objects []string, abreast int) (n int64, problems []string, undecided error) {
+	problems, undecided = readEach(ctx, c, objects, abreast, func(read *backup.Read, t core.Turn, stores []core.Store, key string) core.Verdict {
+		rows, v := read.Rows(t, stores, key)
+		n += int64(len(rows))
+		return v
+	})
+	return n, problems, undecided
+}
+
+// readStep is one step of the read of an object from any of some stores.
+type readStep func(read *backup.Read, t core.Turn, stores []core.Store, key string) core.Verdict
+
+// readEach reads objects from the standard stores. undecided is one of the problems that are no damage, or nil.
+func readEach(ctx context.Context, c *cluster.Buckets, objects []string, abreast int, step readStep) (problems []string, undecided error) {
+	if len(objects) == 0 {
+		return nil, nil
+	}
 	var reads core.Group[backup.Read]
 	if _, err := c.RunToVerdict(ctx, func(t core.Turn, e *core.Env) core.Verdict {
 		if !reads.Run(t, len(objects), abreast, func(i int, read *backup.Read, t core.Turn) bool {
-			rows, v := read.Rows(t, e.Stores.ByClass[core.Standard], objects[i])
-			if n += int64(len(rows)); v != core.Working && v != core.Done {
+			v := step(read, t, e.Stores.ByClass[core.Standard], objects[i])
+			if v != core.Working && v != core.Done {
 				err := cluster.ReadError(v, objects[i])
 				if problems = append(problems, err.Error()); v != core.Broken {
 					undecided = err
@@ -147,7 +174,7 @@ func countRows(ctx context.Context, c *cluster.Buckets, objects []string, abreas
 		}
 		return core.Done
 	}); err != nil {
-		return n, append(problems, err.Error()), err
+		return append(problems, err.Error()), err
 	}
-	return n, problems, undecided
+	return problems, undecided
 }

@@ -162,6 +162,7 @@ func (s *datedSlot) redated(date core.Ms) world.Body {
 		chunks[i].Oldest, chunks[i].Newest = date, date
 		size = max(size, chunks[i].Off+chunks[i].Len)
 	}
-	tail, _ := format.EncodeTail(format.SlotObject, size, chunks, checks.FooterOf(s.Object).Commands()...)
+	footer := checks.FooterOf(s.Object)
+	tail, _ := format.EncodeSlotTail(size, chunks, footer.Links(), footer.Commands()...)
 	return world.Join(s.Body.Slice(0, size), world.Literal(tail))
 }

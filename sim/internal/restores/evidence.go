@@ -17,11 +17,12 @@ import (
 // evidence is what the buckets still say after a slot or a log object is lost. It alone decides which losses
 // a restore cannot know of: a judge that asked the restore's report would pass one that reports nothing.
 type evidence struct {
-	buckets  *world.World
-	lost     *world.Object
-	newest   keys.Backup
-	backedUp map[string]string        // the rows of the newest backup
-	logged   map[string]backup.Change // the newest change of each row since
+	buckets   *world.World
+	lost      *world.Object
+	newest    keys.Backup
+	backedUp  map[string]string        // the rows of the newest backup
+	logged    map[string]backup.Change // the newest change of each row since
+	lastStamp int64                    // of the newest log object that a flush has written since
 
 	star        string // of a lost slot; "": a log object is lost
 	epoch, slot uint64
@@ -45,6 +46,9 @@ func evidenceFrom(w *world.World, newest keys.Backup, logEnd string) *evidence {
 	for _, item := range listAll(w, keys.LogsPrefix) {
 		if history.Void(item.Key) || item.Key < keys.LogEnd(newest.Generation, newest.Rev) || item.Key > logEnd {
 			continue
+		}
+		if !keys.IsTermLog(item.Key) {
+			_, e.lastStamp, _ = keys.ParseLog(item.Key) // Only Nova writes below the prefix.
 		}
 		eachRow(w, item.Key, func(row core.Row) {
 			if change, ok := backup.ChangeOf(row); ok && change.Rev > max(newest.Rev, e.logged[change.Key].Rev) {
@@ -110,7 +114,7 @@ func (e *evidence) laterSlots() (slots []*world.Object) {
 }
 
 // provesSlot reports whether the lost slot is known to have been committed: by its chain's cut, by a batch
-// marker, or by a slot that a star writes only afterwards. Otherwise it looks like a write that never landed.
+// marker, or by a slot that a star writes only afterwards or that says so. Otherwise it looks like a write that never landed.
 func (e *evidence) provesSlot(shards int) bool {
 	chain, err := format.DecodeChainConst(e.value(keys.ChainConst(e.star, e.epoch)))
 	if err != nil { // Its star is decommissioned.
@@ -126,7 +130,7 @@ func (e *evidence) provesSlot(shards int) bool {
 		return true
 	}
 	beyond := keys.Slot(e.star, e.epoch, e.slot+uint64(chain.Pipeline))
-	return slices.ContainsFunc(e.laterSlots(), func(o *world.Object) bool { return o.Key >= beyond })
+	return slices.ContainsFunc(e.laterSlots(), func(o *world.Object) bool { return o.Key >= beyond || checks.FooterOf(o).Links().Acked > e.slot })
 }
 
 // judgeLoss requires that a restore keeps all that was acknowledged, but for what went with the lost object,
@@ -137,7 +141,7 @@ func (c *Cluster) judgeLoss(w *world.World, e *evidence, report *restore.Report,
 	var dropped []format.Chunk // They may take the place of acknowledged records, if the report names their stream.
 	switch {
 	case e.star == "":
-		c.judgeLostCreations(e, report, when)
+		c.judgeLostChanges(e, report, when)
 		dropped = e.dropped()
 		if dropped != nil && report.OfStreams != nil {
 			c.Count.Restores.Overlaps++
@@ -192,22 +196,6 @@ func (c *Cluster) judgeStreamsAfterLoss(w *world.World, e *evidence, when string
 		isReplaced := slices.ContainsFunc(c.streams, func(o *Stream) bool { return o != s && o.name == s.name && seemsLive(o) })
 		if live != seemsLive(s) || (live && isReplaced) {
 			c.BreakLaw(law.Acked, "%s: stream %d %s", when, s.id, why)
-		}
-	}
-}
-
-// judgeLostCreations requires a report if only the lost log object knew of a stream whose records are in slots.
-func (c *Cluster) judgeLostCreations(e *evidence, report *restore.Report, when string) {
-	if e.lost.Key < keys.LogEnd(e.newest.Generation, e.newest.Rev) {
-		return
-	}
-	for _, id := range c.streamsWithRecords(e.lost, e.newest.Rev) {
-		if e.value(keys.Stream(id)) != "" {
-			continue
-		}
-		c.Count.Restores.Proven++
-		if report.Losses == nil {
-			c.BreakLaw(law.Acked, "%s reports no loss, although it drops the acknowledged records of stream %d", when, id)
 		}
 	}
 }

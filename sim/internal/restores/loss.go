@@ -62,7 +62,7 @@ func (c *Cluster) followLosses(change *world.Change) {
 		if slot := c.halfAbsorbed(change); slot != nil {
 			c.tryLoss(change, slot, false)
 		}
-		ofStreams := slices.DeleteFunc(slices.Clone(t.otherLogs), func(o *world.Object) bool { return c.streamsWithRecords(o, 0) == nil })
+		ofStreams := slices.DeleteFunc(slices.Clone(t.otherLogs), func(o *world.Object) bool { return c.streamsWithRecords(o) == nil })
 		if len(ofStreams) > 0 && random.IntN(2) == 0 {
 			t.otherLogs = ofStreams
 		}
@@ -108,10 +108,10 @@ func (c *Cluster) halfAbsorbed(manifest *world.Change) *world.Object {
 	return nil
 }
 
-// streamsWithRecords returns the streams with acknowledged records whose row a log object changes after a revision.
-func (c *Cluster) streamsWithRecords(o *world.Object, after int64) (ids []uint64) {
+// streamsWithRecords returns the streams with acknowledged records whose row a log object changes.
+func (c *Cluster) streamsWithRecords(o *world.Object) (ids []uint64) {
 	for _, change := range changesIn(o) {
-		if id, err := keys.ParseStream(change.Key); err == nil && change.Rev > after && len(c.chunks.Acked(id)) > 0 {
+		if id, err := keys.ParseStream(change.Key); err == nil && len(c.chunks.Acked(id)) > 0 {
 			ids = append(ids, id)
 		}
 	}
@@ -132,6 +132,9 @@ func (c *Cluster) tryLoss(manifest *world.Change, lost *world.Object, repeat boo
 	for _, bucket := range w.Buckets() {
 		bucket.Down = false
 		bucket.Remove(lost.Key)
+	}
+	if strings.HasPrefix(lost.Key, keys.LogsPrefix) {
+		c.tryLostEnd(w.Clone(), lost.Key)
 	}
 	c.announceStars(w, lost)
 	landStragglers(w, cutsIn(lost))

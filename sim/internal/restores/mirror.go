@@ -31,6 +31,7 @@ type copier struct {
 	acked    []*checks.Chunk
 	listings mirror.Listings
 	listed   int
+	lastLog  string // the copy has the log up to this key
 	plan     *mirror.Plan
 	pause    int // changes of the buckets until the next step
 }
@@ -130,7 +131,10 @@ func (m *copier) choose() {
 		ok = ok && eachRow(m.World, newest.Part(n), losses.Take, recent.Take)
 	}
 	for _, item := range recent.Log(chosen) {
-		ok = ok && eachRow(m.World, item.Key, recent.TakeChange)
+		content, exists := readSealed(m.World, item.Key)
+		object, _ := format.DecodeLogObject(content) // Restores report an object that does not decode.
+		recent.TakeLog(item.Key, &object)
+		ok = ok && exists
 	}
 	if !ok || err != nil {
 		return
@@ -142,9 +146,13 @@ func (m *copier) choose() {
 		return
 	}
 	lost, _ := recent.Missing(chosen)
-	losses.Keys = append(losses.Keys, lost...)
+	losses.Keys = slices.Concat(losses.Keys, lost, recent.Holes())
 	if refusal != nil || losses.Keys != nil || slices.ContainsFunc(removals, recent.Needs) {
 		m.BreakLaw(law.Drains, "a copy of a sound cluster is refused: %v; it is said to lack %v, or one of %v", refusal, losses.Keys, removals)
+	}
+	m.lastLog = keys.LogEnd(newest.Generation, newest.Rev)
+	if log := recent.Log(chosen); len(log) > 0 {
+		m.lastLog = log[len(log)-1].Key
 	}
 	m.marks = append(m.marks, core.Item{Key: mirror.RunsPrefix + string(run)})
 	m.remove(m.target, plan.Discard)
@@ -177,11 +185,24 @@ func (m *copier) copyReplicas(key string) (found bool) {
 	}
 	for _, b := range m.World.Buckets() {
 		if o := b.Lookup(key); o != nil {
-			m.target.PutObject(b.Name, key, o.Body, o.Born)
+			if !m.isLateBesideFence(o) {
+				m.target.PutObject(b.Name, key, o.Body, o.Born)
+			}
 			found = true
 		}
 	}
 	return found
+}
+
+// isLateBesideFence reports whether an object is a slot that was written after the listings, at a key where another
+// store has a fence. The one bucket of a real source would have kept the fence.
+func (m *copier) isLateBesideFence(o *world.Object) bool {
+	if !strings.HasPrefix(o.Key, keys.SlotsPrefix) || checks.FooterOf(o).Links().Log <= m.lastLog {
+		return false
+	}
+	return slices.ContainsFunc(m.World.Buckets(), func(b *world.Bucket) bool {
+		return b.Lookup(o.Key) != nil && checks.IsFence(b.Lookup(o.Key))
+	})
 }
 
 func (m *copier) remove(w *world.World, objects []string) {

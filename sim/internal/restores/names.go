@@ -55,7 +55,8 @@ func (c *Cluster) backdateSuccessors(w *world.World, lost *world.Object) {
 func logBirth(w *world.World, id uint64, birth core.Ms) {
 	for _, item := range listAll(w, keys.LogsPrefix) {
 		for _, bucket := range w.Buckets() {
-			editLog(w, bucket, item.Key, func(rows []core.Row) bool {
+			editLog(w, bucket, item.Key, func(o *format.LogObject) bool {
+				rows := o.Copies
 				i := slices.IndexFunc(rows, func(row core.Row) bool { return row.Key == keys.ChangePrefix+keys.Stream(id) })
 				if i < 0 {
 					return false
@@ -70,11 +71,12 @@ func logBirth(w *world.World, id uint64, birth core.Ms) {
 	}
 }
 
-// editLog replaces a bucket's replica of a log object if edit has changed its rows. A damaged replica has no rows.
-func editLog(w *world.World, bucket *world.Bucket, key string, edit func([]core.Row) (changed bool)) {
+// editLog replaces a bucket's replica of a log object if edit has changed it. A damaged replica is empty.
+func editLog(w *world.World, bucket *world.Bucket, key string, edit func(*format.LogObject) (changed bool)) {
 	if o := bucket.Lookup(key); o != nil {
-		if rows := rowsIn(o); edit(rows) {
-			w.PutObject(bucket.Name, key, world.Literal(format.Seal(key, format.EncodeRows(rows))), o.Born)
+		content, _ := format.Unseal(key, o.Tail(o.Size())) // Restores report an object that does not decode.
+		if object, _ := format.DecodeLogObject(content); edit(&object) {
+			w.PutObject(bucket.Name, key, world.Literal(format.Seal(key, object.Encode())), o.Born)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"nova/core"
-	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
@@ -96,11 +95,11 @@ func (c *Cluster) logAgain(w *world.World) {
 		isElsewhere := func(b *world.Bucket) bool {
 			return b != home && b.Lookup(item.Key) != nil && rowsIn(b.Lookup(item.Key)) != nil
 		}
-		editLog(w, home, item.Key, func(rows []core.Row) bool {
-			if backup.LoggedAt(rows) == 0 || !slices.ContainsFunc(w.Buckets(), isElsewhere) {
+		editLog(w, home, item.Key, func(o *format.LogObject) bool {
+			if o.At == 0 || !slices.ContainsFunc(w.Buckets(), isElsewhere) {
 				return false
 			}
-			rows[len(rows)-1].Rev = max(rows[len(rows)-1].Rev, int64(c.Now()))
+			o.At = max(o.At, c.Now())
 			return true
 		})
 	}

@@ -30,6 +30,7 @@ type settling struct {
 	*trial
 	chain     *protocol.Chain
 	slots     []condition
+	inFlight  uint64 // how many earlier slots were not acknowledged as each was written
 	committed uint64 // see protocol.Settlement.Committed
 	accepted  map[uint64]bool
 }
@@ -38,6 +39,7 @@ func (t *trial) settle() {
 	s := settling{trial: t, chain: t.addChain(), accepted: map[uint64]bool{}}
 	t.dropRows("ref/")
 	t.dropRows("trim/")
+	s.inFlight = t.random.Uint64N(uint64(s.chain.Const.Pipeline))
 	s.slots = make([]condition, 1+t.random.IntN(8))
 	for slot := range s.slots {
 		s.set(uint64(slot), pick(t, []condition{intact, intact, intact, intact, lost, lost, torn}))
@@ -48,7 +50,7 @@ func (t *trial) settle() {
 	} else {
 		s.committed = proven
 	}
-	t.note(fmt.Sprintf("the slots are %v, and %d are proven", s.slots, proven))
+	t.note(fmt.Sprintf("the slots are %v, each written beside %d earlier ones, and %d are proven", s.slots, s.inFlight, proven))
 	cut := s.firstUnproven(proven)
 	for range 2 * (1 + len(s.slots)) {
 		if s.attempt(cut) {
@@ -67,7 +69,7 @@ func (s *settling) set(slot uint64, c condition) {
 		return
 	}
 	for _, store := range s.chain.Const.Stores {
-		s.addSlot(s.chain, slot, store)
+		s.addSlotAfter(s.chain, slot, slot-min(slot, s.inFlight), store)
 		if o := s.world.Bucket(store).Lookup(s.key(slot)); c == torn {
 			s.world.PutObject(store, o.Key, o.Body.Flipped(o.Size()-format.TrailerSize-1), 0)
 		}
@@ -81,7 +83,8 @@ func (s *settling) firstUnproven(slot uint64) uint64 {
 		if s.chain.Const.Class == core.Express {
 			beyond = beyond[:min(len(beyond), s.env.Dials.FootersAbreast)]
 		}
-		if s.slots[slot] == lost && !slices.ContainsFunc(beyond, func(c condition) bool { return c != lost }) {
+		near := s.slots[min(end, slot+s.inFlight+1):min(end, slot+uint64(s.chain.Const.Pipeline))]
+		if s.slots[slot] == lost && !slices.Contains(near, intact) && !slices.ContainsFunc(beyond, func(c condition) bool { return c != lost }) {
 			break
 		}
 	}

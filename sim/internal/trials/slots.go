@@ -31,8 +31,13 @@ func (t *trial) addChain() *protocol.Chain {
 
 // addSlot writes a slot, whose only record has the slot's number, to some stores.
 func (t *trial) addSlot(c *protocol.Chain, slot uint64, stores ...core.Store) {
+	t.addSlotAfter(c, slot, 0, stores...)
+}
+
+// addSlotAfter is addSlot for a star that has acknowledged the slots below a number.
+func (t *trial) addSlotAfter(c *protocol.Chain, slot, acked uint64, stores ...core.Store) {
 	chunk := format.Chunk{Stream: t.stream, First: slot, Count: 1, Len: 1, CRC: format.CRC([]byte("x"))}
-	tail, _ := format.EncodeTail(format.SlotObject, 1, []format.Chunk{chunk})
+	tail, _ := format.EncodeSlotTail(1, []format.Chunk{chunk}, format.Links{Acked: acked})
 	for _, store := range stores {
 		t.world.PutObject(store, keys.Slot(c.Star, c.Epoch, slot), world.Literal("x"+tail), 0)
 	}
@@ -69,8 +74,9 @@ func (t *trial) fate() {
 		switch n := t.random.IntN(10); {
 		case n < 3:
 			at := slot + [...]uint64{0, pipeline - 1, pipeline + beyond}[n]
-			t.note(fmt.Sprintf("%s has slot %d", store, at))
-			if t.addSlot(c, at, store); at == slot || at >= slot+pipeline {
+			acked := min(at, slot+t.random.Uint64N(2))
+			t.note(fmt.Sprintf("%s has slot %d, written after %d were acknowledged", store, at, acked))
+			if t.addSlotAfter(c, at, acked, store); at == slot || at >= slot+pipeline || acked > slot {
 				evidence = append(evidence, store)
 			}
 			if n == 2 && t.oneIn(2) {
