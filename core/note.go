@@ -103,6 +103,8 @@ const (
 	NoteChainReaped   // chain records went
 	NotePrefixSwept   // objects that the sweep of a dead star's prefix deleted
 	NoteDecommissioned
+	// Damage.
+	NoteRebuilt // a damaged settled object was replaced by a whole one; Key says which
 
 	NoteKinds
 )
@@ -123,6 +125,7 @@ var noteNames = [NoteKinds]string{
 	"teardown-gated", "teardown-walked", "teardown-final", "retention-trimmed", "retention-rearmed",
 	"gc-moved", "gc-abandoned", "missing", "held", "lost",
 	"star-gone", "star-refused", "denorm-ripened", "marker-moot", "chain-reaped", "prefix-swept", "decommissioned",
+	"rebuilt",
 }
 
 func (k NoteKind) String() string {

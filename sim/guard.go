@@ -27,7 +27,7 @@ type objection struct {
 var protected = [...]law.Law{
 	guard.Compared: law.Watched, guard.Armed: law.Watched, guard.Conserved: law.Acked, guard.Backed: law.Bytes,
 	guard.Announced: law.Watched, guard.Dead: law.Reader, guard.Witnessed: law.Reader, guard.Discharged: law.Watched,
-	guard.SlotDead: law.Reader, guard.Cursor: law.Cursors,
+	guard.SlotDead: law.Reader, guard.Cursor: law.Cursors, guard.Spared: law.Acked,
 }
 
 // StopAtObjection lets the guard's first objection end the run, as soon as that mutation changes the

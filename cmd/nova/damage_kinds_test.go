@@ -37,8 +37,7 @@ var objectKinds = []objectKind{
 	{name: "log object", make: newLogObject, inBoth: true, namedBy: "verify", advice: twoBackups},
 	{name: "replica of a slot", make: newSlot, namedBy: "verify", advice: []string{"verify --report"}, audited: true},
 	{name: "slot", make: newSlot, inBoth: true, namedBy: "verify --report", advice: []string{"lost accept --all"}, audited: true, lost: true},
-	{name: "settled object", make: newSettled, namedBy: "verify --report",
-		advice: []string{"pause all --for 1h --reason rebuild", "bucket repair --rebuild", "resume all"}},
+	{name: "settled object", make: newSettled, namedBy: "verify --report", advice: []string{"bucket repair --rebuild"}},
 }
 
 func newest(pattern string) func(*simulated, string) string {

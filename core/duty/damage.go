@@ -12,8 +12,8 @@ import (
 
 // damageWatch follows the rows of damage/ (docs/decisions/0160-damage.md). The auditor that holds
 // shard 0 reads them every Dials.DamageEvery. It checks those that are new or accepted at once, and
-// all of them after plan.BetweenDamageChecks. So a row goes when its object is back or no longer needed.
-// Whatever fails is left to the next pass.
+// all of them after plan.BetweenDamageChecks. So a row goes when its object is back, rebuilt or no
+// longer needed. Whatever fails is left to the next pass.
 type damageWatch struct {
 	task
 	step     damageStep
@@ -22,6 +22,7 @@ type damageWatch struct {
 	checked  core.Version // rows up to this revision were checked
 	newest   core.Version // of the rows that this pass has read
 	fullPass core.Ms      // when the last pass over all rows began
+	paused   bool         // an operator has paused both duties that delete sources, so a rebuild can wait
 	job      damageJob
 }
 
@@ -68,7 +69,9 @@ func (d *damageWatch) Step(t core.Turn, e *core.Env) {
 			}
 			if d.step = damageCheckRow; v != core.Done || !HoldsFirstShard(page.Rows, e.Process) {
 				d.rows, d.step = nil, damageWait
+				continue
 			}
+			d.paused = isPaused(page.Rows, keys.TrimCheck) && isPaused(page.Rows, keys.Reap)
 		case damageCheckRow:
 			if len(d.rows) == 0 {
 				if d.rows, d.step = nil, damageWait; d.after != "" {
@@ -78,7 +81,7 @@ func (d *damageWatch) Step(t core.Turn, e *core.Env) {
 			}
 			row := d.rows[0]
 			records, _ := format.DecodeDamagedRecords(row.Val)
-			if (row.Rev > d.checked.Rev || records.Accepted) && !d.job.Step(t, e, row) {
+			if (row.Rev > d.checked.Rev || records.Accepted) && !d.job.Step(t, e, row, d.paused) {
 				return
 			}
 			d.newest.Rev = max(d.newest.Rev, row.Rev)
@@ -90,12 +93,15 @@ func (d *damageWatch) Step(t core.Turn, e *core.Env) {
 // damageJob works on one row of damage/.
 type damageJob struct {
 	task
-	step    damageJobStep
-	records RecordCheck
-	copies  CopyCheck
-	giveUp  giveUp
-	object  string   // that is damaged
-	marker  core.Row // of its batch, if it is a slot
+	step     damageJobStep
+	records  RecordCheck
+	copies   CopyCheck
+	giveUp   giveUp
+	rebuild  rebuild
+	hold     format.Hold // after a rebuild has failed
+	repaired repairedJob
+	object   string   // that is damaged
+	marker   core.Row // of its batch, if it is a slot
 }
 
 type damageJobStep uint8
@@ -109,10 +115,15 @@ const (
 	damageJobCheckCopies
 	damageJobFindBatch
 	damageJobRipenBatch
+	damageJobRebuild
+	damageJobCountTry
 )
 
-// Step reports whether the job has ended.
-func (j *damageJob) Step(t core.Turn, e *core.Env, row core.Row) bool {
+// Step reports whether the job has ended. During a pause it rebuilds only what it would otherwise give up.
+func (j *damageJob) Step(t core.Turn, e *core.Env, row core.Row, paused bool) bool {
+	if stream, _, err := keys.ParseRepaired(row.Key); err == nil {
+		return j.repaired.Step(t, e, stream, row)
+	}
 	stream, first, notRecords := keys.ParseDamagedRecords(row.Key)
 	for {
 		switch core.AtStep(&t, j.step) {
@@ -132,9 +143,32 @@ func (j *damageJob) Step(t core.Turn, e *core.Env, row core.Row) bool {
 			if v := j.records.Step(t, e, Suspect{Stream: stream, Record: first, Known: true}); v != core.Done || !j.records.Recorded {
 				return v != core.Working
 			}
-			if j.object, j.step = j.records.Found.Object, damageJobFindBatch; j.records.Found.Accepted {
+			j.object, j.step = j.records.Found.Object, damageJobFindBatch
+			if j.records.Found.Accepted {
 				j.step = damageJobGiveUp
 			}
+			if !j.records.Place.InSlot() && (!paused || j.step == damageJobGiveUp) {
+				j.step = damageJobRebuild
+			}
+		case damageJobRebuild:
+			v := j.rebuild.Step(t, e, stream, &j.records)
+			if v == core.Working || v == core.Done {
+				return v == core.Done
+			}
+			found := &j.records.Found
+			j.hold = plan.AfterFailedRebuild(&e.Dials, found.Hold, t.Now)
+			j.hold.Released = j.hold.Released || j.rebuild.Sourceless
+			j.rebuild, j.step = rebuild{}, damageJobCountTry
+			if found.Accepted && (v == core.Broken || found.Hold.Released) {
+				j.step = damageJobGiveUp
+			}
+		case damageJobCountTry:
+			next, at := j.records.Found, j.records.row.Version
+			if next.Hold == j.hold {
+				return true
+			}
+			next.Hold = j.hold
+			return j.do(t, func() core.Op { return core.Txn(core.If(at), core.Put(at.Key, next.Encode())) }) != core.Working
 		case damageJobGiveUp:
 			return j.giveUp.Step(t, e, stream, &j.records)
 		case damageJobAskFloor: // No restore needs the object once both backups are newer than the finding.

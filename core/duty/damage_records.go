@@ -160,13 +160,18 @@ func (c *RecordCheck) recorded() format.DamagedRecords {
 	return was
 }
 
-// takeFinding sets Found. An acceptance holds only while no further record is damaged.
+// takeFinding sets Found. An acceptance holds only while no further record is damaged, and such a record
+// begins the hold of the sources anew.
 func (c *RecordCheck) takeFinding(now core.Ms, was *format.DamagedRecords) {
 	c.Found = format.DamagedRecords{Object: c.Place.Replicas[0].Key, Ranges: c.inspect.Bad, Absent: c.inspect.Absent, Since: now}
 	if was.Ranges != nil {
 		c.Found.Since = was.Since
 	}
-	c.Found.Accepted = was.Accepted && !slices.ContainsFunc(c.Found.Ranges, func(r format.Records) bool { return !was.Covers(r.First, r.End) })
+	grows := slices.ContainsFunc(c.Found.Ranges, func(r format.Records) bool { return !was.Covers(r.First, r.End) })
+	c.Found.Accepted = was.Accepted && !grows
+	if !grows {
+		c.Found.Hold = was.Hold
+	}
 }
 
 // dropRow deletes the row. A settled object that is back gets a reap-check, for those that ran

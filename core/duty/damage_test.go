@@ -32,7 +32,7 @@ func TestDamagedLogObject(t *testing.T) {
 	watch := func() {
 		var m damageJob
 		row := l.Row(keys.DamagedCopies(object))
-		lateHost(l, func(t core.Turn, e *core.Env) bool { return m.Step(t, e, row) }, store)
+		lateHost(l, func(t core.Turn, e *core.Env) bool { return m.Step(t, e, row, false) }, store)
 	}
 	want := func(when string, bad ...core.Store) {
 		t.Helper()

@@ -38,7 +38,8 @@ import (
 //     while a ref named it, and got it back.
 //   - look = dead: orphanDelete deletes the object; if that succeeds, resolve. A restore may have
 //     undone the commit of an intent that is older than it, so for such an intent orphanFindCopy must
-//     first find the live records in other objects.
+//     first find the live records in other objects. orphanFindHold comes last before the delete, and
+//     ends the run if a rebuild needs the object (replacedObject).
 //
 // If orphanCheckDamage finds the records intact or no longer live, it deletes any row about their damage.
 // For an intact object, that transaction also arms a reap-check.
@@ -60,6 +61,7 @@ type Orphan struct {
 	probe     protocol.Probe
 	duplicate protocol.Duplicate
 	damage    RecordCheck
+	replaced  replacedObject
 	uploads   []core.Item // one listing of them; immutable
 	listings  uint8       // how many listings had uploads
 	aborts    core.Group[core.Call]
@@ -81,6 +83,7 @@ const (
 	orphanResolve
 	orphanFindCopy
 	orphanCheckDamage
+	orphanFindHold
 )
 
 // abortRounds is how often one run lists and aborts the uploads of a key.
@@ -198,14 +201,20 @@ func (d *Orphan) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			case j.intent.Generation < e.Generation: // A restore may have undone its commit.
 				d.step = orphanFindCopy
 			default:
-				d.step = orphanDelete
+				d.step = orphanFindHold
 			}
 		case orphanFindCopy:
 			if v := d.duplicate.Step(t, e, j.stored(), &j.object); v != core.Done {
 				d.why = d.duplicate.Why
 				return v
 			}
-			d.duplicate, d.step = protocol.Duplicate{}, orphanDelete
+			d.duplicate, d.step = protocol.Duplicate{}, orphanFindHold
+		case orphanFindHold:
+			if free, v := d.replaced.mayDelete(t, e, j.object); !free {
+				d.why = d.replaced.why
+				return v
+			}
+			d.replaced, d.step = replacedObject{}, orphanDelete
 		case orphanDelete:
 			if !d.call.Sent() && j.early(t, e) {
 				t.Explain("its clock check has refused: the grace since the first look is not over")

@@ -34,6 +34,11 @@ import (
 //   - The footer does not decode: the same, if an entry with live records names the object. Otherwise
 //     all chunks count as dead.
 //
+// A dead object may be the source of the one that has replaced it (replacedObject). So reapCheckOutput
+// comes before reapConfirm, and before an absent object is resolved. reapFindHold comes before reapDelete,
+// and ends the run if a rebuild needs the object. Once the object is gone, reapResolve deletes its row
+// of source/ too.
+//
 // If reapCheckDamage finds the records intact or no longer live, it deletes any row about their damage.
 // For an intact object, that transaction also arms a reap-check.
 //
@@ -52,6 +57,7 @@ type ReapCheck struct {
 	foundDead   core.Ms      // first probe that found every chunk dead, kept here because the metastore is full; 0: none
 	deadBy      core.Version // with foundDead: a revision at which every chunk was dead
 	damage      RecordCheck
+	replaced    replacedObject
 }
 
 type reapStep uint8
@@ -69,6 +75,8 @@ const (
 	reapDelete
 	reapResolve
 	reapCheckDamage
+	reapCheckOutput
+	reapFindHold
 )
 
 // Step runs the duty for a marker of due/reap.
@@ -120,6 +128,32 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 				return core.Broken
 			}
 			d.step = reapResolve
+			if d.probe.Found == plan.Gone && !d.damage.names(due.Object) {
+				d.step = reapCheckOutput
+			}
+		case reapCheckOutput:
+			if v := d.replaced.Step(t, e, name, false); v != core.Done {
+				d.why = d.replaced.why
+				return v
+			}
+			d.step = reapResolve
+			if d.probe.Found != plan.Gone {
+				d.replaced, d.step = replacedObject{}, reapConfirm
+			}
+		case reapFindHold:
+			if free, v := d.replaced.mayDelete(t, e, name); !free {
+				d.why = d.replaced.why
+				return v
+			}
+			// The clock may have gone back during those reads, so the turn that sends the delete checks it again.
+			next, v := d.choose(t, e.Dials.ReadGrace, marker.Confirmed, due.At)
+			if v != core.Done {
+				return v
+			}
+			d.step = reapDelete
+			if next != reapFindHold {
+				d.replaced, d.step = replacedObject{}, next
+			}
 		case reapConfirm: // 3. Everything is dead for the first time: a confirmed marker, one read grace from now.
 			reply, answered := d.call.AwaitFunc(t, func() core.Op {
 				d.confirmSent = t.Now
@@ -192,7 +226,7 @@ func (d *ReapCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			t.NoteOf(core.NoteReapDeleted, 1, due.Object)
 			d.step = reapResolve
 		case reapResolve: // 6. The marker goes only after the delete has landed.
-			return d.do(t, func() core.Op { return due.Resolve() })
+			return d.do(t, func() core.Op { return due.Resolve(d.replaced.dropRow()...) })
 		}
 	}
 }
@@ -218,13 +252,13 @@ func (d *ReapCheck) choose(t core.Turn, grace core.Ms, confirmed bool, ripe core
 		t.Explain("its clock check has refused: the read grace is not over")
 		return 0, core.Again
 	case confirmed:
-		return reapDelete, core.Done
+		return reapFindHold, core.Done
 	case d.foundDead == 0:
-		return reapConfirm, core.Done
+		return reapCheckOutput, core.Done
 	case now < d.foundDead+grace:
 		return reapWaitGrace, core.Done
 	}
-	return reapDelete, core.Done
+	return reapFindHold, core.Done
 }
 
 func (d *ReapCheck) refuseMarker() core.Verdict {

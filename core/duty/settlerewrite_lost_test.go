@@ -81,6 +81,7 @@ func TestSettleRewriteOfALostTailObject(t *testing.T) {
 	l.addBatch("s", 1, false, []append1{{1, 3}})
 	l.ripe(core.Standard)
 	l.settleRewrite().RunUntilWait()
+	l.settleDown() // No slot is left from which the object could be rebuilt.
 	for _, o := range l.Objects("") {
 		if strings.HasPrefix(o.Key, "data/") {
 			l.DeleteObject(o)

@@ -28,7 +28,9 @@ import (
 //     trimRaiseRewritten resets it to now.
 //   - trimAskFloor ends the run, and leaves M as it is, unless the backups cover the row trim. Only a
 //     range's first page waits for them (see afterPage).
-//   - trimDeleteSlots deletes one page of [trimmed, rewritten) from every store of the chain.
+//   - trimDeleteSlots deletes one page of [trimmed, rewritten) from every store of the chain. First it
+//     checks the objects that have the slots' records, and ends the run if a rebuild needs a slot of the
+//     page (rewrittenSlots). After the last page it deletes the slots' rows of source/ (deletedSlots).
 //   - trimRaiseTrimmed follows if every delete has succeeded:
 //     { trim@ ; +trim{trimmed = end of page} }. These two steps repeat until trimmed = rewritten.
 //     While pages remain it also sets rewrittenAt=DeletionBegun, so that the next run waits for neither
@@ -61,7 +63,19 @@ type TrimCheck struct {
 	deletes    core.Group[core.Call]
 	undeleted  bool // a slot of the page may still stand, or should
 	ahead      trimAhead
+	pageStep   pageStep
+	sources    rewrittenSlots
+	dropped    deletedSlots
 }
+
+// pageStep is how far the deletion of one page of slots has come.
+type pageStep uint8
+
+const (
+	pageAsksSources pageStep = iota
+	pageDeletes
+	pageDropsSources
+)
 
 type trimStep uint8
 
@@ -115,11 +129,8 @@ func (d *TrimCheck) Step(t core.Turn, e *core.Env, due *Due) core.Verdict {
 			}
 			d.step = trimDeleteSlots
 		case trimDeleteSlots: // 3. Delete one page of slots from every store of the set.
-			if !d.deleteSlots(t, e, due, d.cursors.Val.Range()) {
-				return core.Working
-			}
-			if d.undeleted {
-				return core.Again
+			if deleted, v := d.deletePage(t, e, due, d.cursors.Val.Range()); !deleted {
+				return v
 			}
 			d.step = trimRaiseTrimmed
 		case trimRaiseTrimmed: // If this write is lost, the page is deleted once more, which harms nobody.
@@ -212,6 +223,35 @@ func (d *TrimCheck) rangeBackedUp(t core.Turn, e *core.Env, r format.TrimRange) 
 		return true, core.Done
 	}
 	return d.backedUp(t, e, d.cursors.Version, r.RewrittenAt)
+}
+
+// deletePage reports whether it has deleted the first page of a range. If not, the verdict is the duty's own.
+func (d *TrimCheck) deletePage(t core.Turn, e *core.Env, due *Due, r format.TrimRange) (bool, core.Verdict) {
+	n := d.pageSize(e, r)
+	if d.pageStep == pageAsksSources {
+		if free, v := d.sources.mayDelete(t, e, due, r, n); !free {
+			d.why = d.sources.why
+			return false, v
+		}
+		d.pageStep = pageDeletes
+	}
+	if d.pageStep == pageDeletes {
+		if !d.deleteSlots(t, e, due, r) {
+			return false, core.Working
+		}
+		if d.undeleted {
+			return false, core.Again
+		}
+		d.pageStep = pageDropsSources
+	}
+	if r.Trimmed+uint64(n) == r.Rewritten {
+		if v := d.dropped.Step(t, e, due, r.Rewritten); v != core.Done {
+			return false, v
+		}
+		d.sources, d.dropped = rewrittenSlots{}, deletedSlots{}
+	}
+	d.pageStep = pageAsksSources
+	return true, core.Done
 }
 
 // deleteSlots deletes one page of slots, and reports whether every delete was answered.

@@ -59,12 +59,10 @@ func (a *trimAhead) run(t core.Turn, e *core.Env, due *Due, d *TrimCheck) core.V
 			}
 			a.step = aheadDeleteSlots
 		case aheadDeleteSlots:
-			if !d.deleteSlots(t, e, due, *c) {
-				return core.Working
+			if deleted, v := d.deletePage(t, e, due, *c); !deleted {
+				return v
 			}
-			if a.step = aheadRaiseTrimmed; d.undeleted {
-				return core.Again
-			}
+			a.step = aheadRaiseTrimmed
 		case aheadRaiseTrimmed:
 			next := d.cursors
 			next.Val.Ahead = d.afterPage(e, *c)

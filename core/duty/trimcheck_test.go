@@ -301,7 +301,7 @@ func TestTwoTrimChecksOfOneChain(t *testing.T) {
 				if (r>>2)%2 == 0 && !q.Done || p.Done {
 					x = q
 				}
-				x.Answer(nextEffect(x, func(n int) int { return r % n }))
+				x.Answer(nextEffect(x, func(n int) int { return int(uint(r) % uint(n)) }))
 			}
 			l.Now += 30_000
 		}

@@ -50,12 +50,14 @@ const (
 	tagTerm
 	tagScrubProgress
 	tagLogObject
+	tagSource
+	tagUnchecked
 )
 
 var tagNames = [...]string{"?", "ref row", "chain constants", "chain head", "chain cursors", "stream descriptor", "writer record",
 	"settle marker", "reap marker", "trim-check marker", "teardown marker", "batch marker", "intent", "parked marker", "number", "retention marker", "irrevocable record", "cluster",
 	"name", "basin", "star", "pause", "access token", "rows", "manifest", "restore", "damaged records", "damaged copies", "name of an encrypted stream", "term",
-	"progress of the scrub", "log object"}
+	"progress of the scrub", "log object", "source", "unchecked object"}
 
 // writer appends a value's fields: unsigned numbers as varints, signed numbers as
 // zigzag varints, strings after their length.

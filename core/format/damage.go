@@ -2,6 +2,7 @@ package format
 
 import (
 	"slices"
+	"strings"
 
 	"nova/core"
 )
@@ -10,13 +11,35 @@ import (
 type Records struct{ First, End uint64 }
 
 // DamagedRecords is the value of damage/records/{stream}/{first}: records of one span or catalog
-// entry of which no store has an intact copy. It needs format 3.
+// entry of which no store has an intact copy. It needs format 3. The value of damage/repaired/… has the
+// same form, with all records of the entry.
 type DamagedRecords struct {
 	Object   string    // the key of the slot or the settled object
 	Ranges   []Records // at least one; they ascend and do not touch; immutable
 	Absent   bool      // no store has the object; otherwise one has other bytes
 	Accepted bool      // a person has accepted that the records are lost
 	Since    core.Ms
+	Hold     Hold `json:",omitzero"`
+}
+
+// Hold says how long auditors have kept the sources of a damaged settled object.
+type Hold struct {
+	TriedAt  core.Ms // when an auditor last counted a try to rebuild the object; 0: none has
+	Lasted   core.Ms // from the first try to that one
+	Released bool    // the sources may go: their time is up, or none has a damaged record
+}
+
+// Holds reports whether the sources of the damaged records must be kept. A slot has no sources.
+func (d *DamagedRecords) Holds() bool {
+	return strings.HasPrefix(d.Object, "data/") && !d.Hold.Released
+}
+
+// End is the sequence number after the last damaged record, or 0.
+func (d *DamagedRecords) End() uint64 {
+	if len(d.Ranges) == 0 {
+		return 0
+	}
+	return d.Ranges[len(d.Ranges)-1].End
 }
 
 // Covers reports whether the records [first, end) are all among the damaged ones.
@@ -28,12 +51,18 @@ func (d *DamagedRecords) Covers(first, end uint64) bool {
 func (d DamagedRecords) Encode() string {
 	w := beginValue(tagDamagedRecords, 24+len(d.Object)+8*len(d.Ranges))
 	w.text(d.Object)
-	w.flags(d.Absent, d.Accepted)
+	hasHold := d.Hold != Hold{}
+	w.flags(d.Absent, d.Accepted, hasHold)
 	w.ms(d.Since)
 	w.uvarint(uint64(len(d.Ranges)))
 	for _, r := range d.Ranges {
 		w.uvarint(r.First)
 		w.uvarint(r.End)
+	}
+	if hasHold {
+		w.ms(d.Hold.TriedAt)
+		w.ms(d.Hold.Lasted)
+		w.flags(d.Hold.Released)
 	}
 	return w.end()
 }
@@ -42,7 +71,8 @@ func (d DamagedRecords) Encode() string {
 func DecodeDamagedRecords(v string) (DamagedRecords, error) {
 	r := openValue(tagDamagedRecords, v)
 	d := DamagedRecords{Object: r.text()}
-	r.flags(&d.Absent, &d.Accepted)
+	var hasHold bool
+	r.flags(&d.Absent, &d.Accepted, &hasHold)
 	d.Since = r.ms()
 	d.Ranges = make([]Records, r.count(2))
 	for i := range d.Ranges {
@@ -50,6 +80,11 @@ func DecodeDamagedRecords(v string) (DamagedRecords, error) {
 		r.check(d.Ranges[i].First < d.Ranges[i].End && (i == 0 || d.Ranges[i-1].End < d.Ranges[i].First), "ranges that are empty or do not ascend")
 	}
 	r.check(len(d.Ranges) > 0, "no range")
+	if hasHold {
+		d.Hold = Hold{TriedAt: r.ms(), Lasted: r.ms()}
+		r.flags(&d.Hold.Released)
+		r.check(d.Hold != Hold{}, "a hold that says nothing")
+	}
 	if err := r.finish(); err != nil {
 		return DamagedRecords{}, err
 	}

@@ -109,8 +109,15 @@ func codecs() []codec {
 		}, ChainTrim{1, 300, 5, TrimRange{}}, "010401ac020a"),
 		of("DamagedRecords", DamagedRecords.Encode, DecodeDamagedRecords, func(t *rapid.T) DamagedRecords {
 			first := rapid.Uint64Max(1<<62).Draw(t, "first")
-			return DamagedRecords{drawText(t), []Records{{first, first + 2}, {first + 3, first + 9}}, drawBool(t), drawBool(t), drawMs(t)}
-		}, DamagedRecords{"o", []Records{{3, 5}}, false, true, 5}, "011a016f020a010305"),
+			return DamagedRecords{drawText(t), []Records{{first, first + 2}, {first + 3, first + 9}}, drawBool(t), drawBool(t), drawMs(t), Hold{drawMs(t), drawMs(t), drawBool(t)}}
+		}, DamagedRecords{"o", []Records{{3, 5}}, false, true, 5, Hold{}}, "011a016f020a010305"),
+		of("Source", Source.Encode, DecodeSource, func(t *rapid.T) Source {
+			slot := rapid.Uint64Max(1<<62).Draw(t, "slot")
+			return Source{rapid.Uint64().Draw(t, "end"), drawStores(t), []uint64{slot, slot + 300}, drawText(t), drawBool(t)}
+		}, Source{9, []core.Store{"a"}, []uint64{4, 6}, "", false}, "0120090000010161020402"),
+		of("Unchecked", Unchecked.Encode, DecodeUnchecked, func(t *rapid.T) Unchecked {
+			return Unchecked{drawText(t), rapid.Uint64().Draw(t, "last"), drawSize(t), drawSize(t), rapid.Uint32().Draw(t, "crc"), rapid.Uint64().Draw(t, "slot")}
+		}, Unchecked{"o", 9, 1, 2, 3, 4}, "0121016f0901020304"),
 		of("DamagedCopies", DamagedCopies.Encode, DecodeDamagedCopies, func(t *rapid.T) DamagedCopies {
 			stores := []core.Store{"one", "other"}
 			return DamagedCopies{stores, stores[rapid.IntRange(0, 1).Draw(t, "intact"):], drawMs(t)}

@@ -16,7 +16,8 @@
 //  3. Records lose their ref only below the watermark, or after a person has accepted their loss.
 //     The watermark passes only records that were seen expired.
 //  4. A new entry names an object whose bytes were checked, and which has the chunks that it
-//     replaces. A new span names a slot that a batch marker lists.
+//     replaces. If the old object is recorded as damaged and has no footer, the footers of its sources
+//     must have the new chunks. A new span names a slot that a batch marker lists.
 //  5. An object is written under its intent, and a fence under the job's claim, both recently read.
 //  6. A settled object is deleted only if it was seen dead, under a ripe marker that says that an
 //     earlier job saw it dead, and that the backups cover. An object from before a restore also needs
@@ -26,6 +27,8 @@
 //  9. A slot is deleted below rewritten, after the grace and once the backups cover it, or if the
 //     deletion of its range has begun; or above the cut.
 //  10. A cursor passes only slots that were seen deleted, rewritten or listed, and the cut is a fence.
+//  11. A commit asks for a check of its object. The sources of that object are deleted only after the check,
+//     and only if no recorded damage holds them. Their rows go after them.
 //
 // A mutation needs evidence. Whatever the guard does not know or has forgotten leads to an
 // objection, and so does a panic of the guard itself.
@@ -33,8 +36,8 @@
 // # What is trusted
 //
 // One job cannot show that a stored marker or cursor is true: rules 7 and 10 judge the jobs that
-// write them. The clock and the floor are trusted, as the machines trust them. Stars and operators'
-// commands are not judged.
+// write them. The clock, the floor and the release of a hold are trusted, as the machines trust
+// them. Stars and operators' commands are not judged.
 //
 // # Memory
 //

@@ -21,6 +21,7 @@ type evidence struct {
 	streams map[uint64]*stream
 	chain   chain
 	era     era
+	sources sources
 
 	lateRows  int     // of late/, that the sweep has read so far
 	floor     int64   // the highest revision that the backups cover
@@ -96,6 +97,11 @@ func (e *evidence) isBackedUp(rev int64) bool { return !e.env.Dials.KeepsBackups
 func (e *evidence) learn(s *sent, r *core.Reply) {
 	op, ok := &s.Op, r.Outcome == core.OK
 	e.noteReplied(s)
+	if op.Kind == core.KFetch {
+		e.sources.learnCheck(op, r)
+	} else if op.Kind == core.KReadRange || op.Kind == core.KReadTail {
+		e.sources.learnFooter(op, r)
+	}
 	switch {
 	case op.Kind == core.KGet && (ok || r.Outcome == core.Absent):
 		if q, isDrain := e.id.queue(); isDrain && e.id.lane != noLane && e.marker == "" && q.Scheduled() && isMarkerOf(q, op.Key) {
@@ -135,7 +141,15 @@ func confirmsReap(writes []core.Write) bool {
 }
 
 func (e *evidence) learnScan(op *core.Op, r *core.Reply) {
+	if kindOf(op.Key) == "damage" && e.id.lane != noLane {
+		e.sources.learnDamage(op, r)
+		return
+	}
 	switch kindOf(op.Key) {
+	case "source":
+		e.learnSources(op, r)
+	case "unchecked":
+		e.sources.learnUncheckedPage(op, r)
 	case "ref":
 		e.learnRefs(op, r)
 	case "counter":
@@ -185,6 +199,8 @@ func (e *evidence) learnRow(r core.Row, asked core.Ms) {
 		e.learnRowOfStream(s, &r, asked)
 	} else if kind == "chain" && strings.HasSuffix(r.Key, keys.PartHead) {
 		e.learnHead(&r)
+	} else if kind == "unchecked" && r.Rev != 0 {
+		e.sources.learnUnchecked(&r)
 	}
 	e.noteAccepted(&r)
 }
@@ -222,6 +238,9 @@ func (e *evidence) learnWrites(s *sent, rev int64) {
 		case kind == "ref":
 			e.learnRefWrite(w, r)
 		case w.Verb == core.VDel:
+			if kind == "unchecked" {
+				e.learnChecked(r.Key)
+			}
 			if _, known := e.row(r.Key); known {
 				e.learnRow(core.Row{Version: core.Version{Key: r.Key}}, s.at)
 			}
@@ -229,7 +248,7 @@ func (e *evidence) learnWrites(s *sent, rev int64) {
 			since := e.rows[r.Key].since
 			e.learnRow(r, s.at)
 			e.rows[r.Key] = row{rev: rev, val: r.Val, since: since}
-			e.chain.deleted = nil
+			e.chain.deleted, e.sources.holds = nil, holds{}
 		case isMarkerOf(keys.Denorm, r.Key) && e.isOf(keys.Teardown): // It may ripen all of a chain, each once.
 		case kind == "lease" || kind == "trim" || kind == "damage" || isMarkerOf(keys.Denorm, r.Key) || isMarkerOf(keys.Orphan, r.Key):
 			e.learnRow(r, s.at)

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -228,7 +229,9 @@ func (e *evidence) judge(op *core.Op) (o *Objection) {
 	case op.Kind == core.KTxn:
 		return e.judgeTxn(op.Txn)
 	case op.Kind == core.KDelete && settled:
-		return e.mayDeleteObject(op.Obj())
+		return cmp.Or(e.mayDeleteObject(op.Obj()), e.sparesObject(op.Key))
+	case op.Kind == core.KDelete && e.isOf(keys.TrimCheck):
+		return cmp.Or(e.mayDeleteSlot(op.Obj()), e.sparesSlot(op.Key))
 	case op.Kind == core.KDelete:
 		return e.mayDeleteSlot(op.Obj())
 	case settled:

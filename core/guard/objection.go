@@ -25,6 +25,7 @@ const (
 	Discharged
 	SlotDead
 	Cursor
+	Spared
 )
 
 // Objection says why a mutation is not justified.

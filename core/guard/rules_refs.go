@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"slices"
 
 	"nova/core"
@@ -218,7 +219,7 @@ func (c *refChange) namesBytes() *Objection {
 		if objection := c.namesObject(n, o); objection != nil {
 			return objection
 		}
-		if objection := c.keepsChunks(n, o); objection != nil {
+		if objection := cmp.Or(c.keepsChunks(n, o), c.asksForCheck(o.key)); objection != nil {
 			return objection
 		}
 	}
@@ -281,7 +282,9 @@ func (c *refChange) keepsChunks(n *format.Entry, o *settled) *Objection {
 	for replaced := range c.liveEntries(c.before, c.after) {
 		source := c.object(c.objectOf(replaced).Key())
 		if source.footer == "" && replaced.End() > from {
-			return object(Backed, "%s replaces %s, whose footer was not read", o.key, source.key)
+			if objection := c.rebuildsFromSources(o, source); objection != nil {
+				return objection
+			}
 		}
 		for i := range source.footer.Len() {
 			chunk := source.footer.Chunk(i)

@@ -121,6 +121,8 @@ func (t *txn) judgeRow(w *core.Write) *Objection {
 		return nil
 	case kind == "trim":
 		return t.judgeWatermark(w)
+	case kind == "source" || kind == "unchecked" || kind == "checked":
+		return t.judgeSourceRow(w)
 	case kind == "late":
 		return t.judgeLateRow(w)
 	case kind == "writer" && t.isOf(keys.Settle), kind == "name" && w.Verb == core.VDel:

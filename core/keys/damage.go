@@ -6,6 +6,7 @@ const (
 	damagePrefix         = "damage/"
 	damagedRecordsPrefix = damagePrefix + "records/"
 	damagedCopiesPrefix  = damagePrefix + "copies/"
+	repairedPrefix       = damagePrefix + "repaired/"
 )
 
 // DamagedRecords is the row that says which records of a span or a catalog entry have no intact
@@ -16,8 +17,28 @@ func DamagedRecords(stream, first uint64) string {
 
 // ParseDamagedRecords is the inverse of DamagedRecords.
 func ParseDamagedRecords(key string) (stream, first uint64, err error) {
+	return parseRecords(damagedRecordsPrefix, key)
+}
+
+// Repaired is the row that takes the place of DamagedRecords when an auditor has rebuilt the object.
+func Repaired(stream, first uint64) string { return repairedPrefix + hex(stream) + "/" + hex(first) }
+
+// ParseRepaired is the inverse of Repaired.
+func ParseRepaired(key string) (stream, first uint64, err error) {
+	return parseRecords(repairedPrefix, key)
+}
+
+// ParseHolding parses a key of HoldingRange.
+func ParseHolding(key string) (stream, first uint64, err error) {
+	if strings.HasPrefix(key, repairedPrefix) {
+		return ParseRepaired(key)
+	}
+	return ParseDamagedRecords(key)
+}
+
+func parseRecords(prefix, key string) (stream, first uint64, err error) {
 	c := keyReader{rest: key}
-	c.literal(damagedRecordsPrefix)
+	c.literal(prefix)
 	stream = c.hex(hexWidth64)
 	c.literal("/")
 	first = c.hex(hexWidth64)
@@ -39,7 +60,7 @@ func ParseDamagedCopies(key string) (object string, err error) {
 	return object, nil
 }
 
-// DamageRange holds every DamagedCopies row, and then every DamagedRecords row.
+// DamageRange holds every DamagedCopies row, and then HoldingRange.
 func DamageRange() (from, end string) { return prefixRange(damagePrefix) }
 
 // DamagedRecordsRange holds every DamagedRecords row.
@@ -49,6 +70,15 @@ func DamagedRecordsRange() (from, end string) { return prefixRange(damagedRecord
 func StreamDamageRange(stream uint64) (from, end string) {
 	return prefixRange(damagedRecordsPrefix + hex(stream) + "/")
 }
+
+// StreamRepairedRange holds the Repaired rows of one stream.
+func StreamRepairedRange(stream uint64) (from, end string) {
+	return prefixRange(repairedPrefix + hex(stream) + "/")
+}
+
+// HoldingRange holds the rows that can keep sources from being deleted: every DamagedRecords row, and
+// then every Repaired row.
+func HoldingRange() (from, end string) { return damagedRecordsPrefix, PrefixEnd(repairedPrefix) }
 
 // DamagedCopiesRange holds every DamagedCopies row.
 func DamagedCopiesRange() (from, end string) { return prefixRange(damagedCopiesPrefix) }

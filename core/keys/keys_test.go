@@ -262,7 +262,8 @@ func FuzzParse(f *testing.F) {
 		DueTeardown(1, 2, 3, true), Park(GC, "x"), Name(strings.Repeat("~", 300), "="), Decommission("s"), Auditor("a/0"), Pause(GC), Diary("a/0", 7),
 		Stream(1), Trim(1 << 63), Producer(0), Writer(7), StreamLease(9), ChainLease("s/t", 2), SettleClaim("s", 1<<40),
 		ChainConst("s", 1), ChainTrim("s", 1), EmptyHint(3), Notice(250), Token("t"), Restored(2), GenerationObject(2), Log(1, 2, 3),
-		Backup{1, 2, 3, 4}.Manifest(), Backup{1, 2, 3, 4}.Part(5), ReadLease("s", 1, 2, 3)} {
+		Backup{1, 2, 3, 4}.Manifest(), Backup{1, 2, 3, 4}.Part(5), ReadLease("s", 1, 2, 3),
+		Repaired(1, 2), Source{1, 2, "o"}.Key(), Source{1, 2, "o"}.Unchecked(), Source{1, 2, "o"}.Checked("s")} {
 		f.Add(k)
 		f.Add(k[:len(k)-1])
 		f.Add(k + "0")
@@ -289,6 +290,21 @@ func FuzzParse(f *testing.F) {
 		}
 		if id, first, err := ParseDamagedRecords(k); true {
 			try(DamagedRecords(id, first), err)
+		}
+		if id, first, err := ParseRepaired(k); true {
+			try(Repaired(id, first), err)
+		}
+		if id, first, err := ParseHolding(k); k != Repaired(id, first) {
+			try(DamagedRecords(id, first), err)
+		}
+		if s, err := ParseSource(k); true {
+			try(s.Key(), err)
+		}
+		if s, err := ParseUnchecked(k); true {
+			try(s.Unchecked(), err)
+		}
+		if s, err := ParseChecked(k); true {
+			try(s.Checked(s.Object), err)
 		}
 		if o, err := ParseDamagedCopies(k); true {
 			try(DamagedCopies(o), err)

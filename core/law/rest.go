@@ -93,6 +93,8 @@ func (r *rest) leftOver(row *core.Row) string {
 		return "a parked marker is left"
 	case "damage":
 		return "damage is still recorded"
+	case "source", "unchecked", "checked":
+		return "a row about the sources of an object is left"
 	case "restore":
 		return "the sweep of a restore is not finished"
 	case "empty":

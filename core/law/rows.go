@@ -160,6 +160,8 @@ func (j *Judge) enterByKey(f *fact, add bool) {
 			_, err = format.DecodeScrubProgress(f.row.Val)
 			f.check(err)
 		}
+	case "source", "unchecked", "checked":
+		f.check(decodeSource(head, f.row))
 	case "basin":
 		if _, err = keys.ParseBasin(key); f.check(err) {
 			_, err = format.DecodeBasin(f.row.Val)

@@ -54,7 +54,11 @@ func LayOut(o *Output, to core.Store, reads []SourceRead) (Layout, error) {
 	l.Body = make([]Stretch, 0, len(l.Chunks)-l.DeadChunks+1)
 	for i := l.DeadChunks; i < len(l.Chunks); i++ {
 		c := l.Chunks[i]
-		if !c.Lost() {
+		switch {
+		case c.Lost():
+		case o.copies != nil:
+			l.Body = append(l.Body, stretch(to, &Source{Replicas: o.copies[i].Replicas()}, 0, &c))
+		default:
 			l.Body = append(l.Body, stretch(to, &o.Sources[from[i]], reads[from[i]].Replica, &c))
 		}
 		c.Off = l.Size

@@ -76,7 +76,9 @@ type Output struct {
 
 	Sources []Source
 	Chunks  []PlannedChunk // the chunks of Rows, in order
+	Also    []core.Write   // further elements of the commit
 
+	copies     []ChunkCopy    // of a rebuild: where each chunk of source 0 is taken from
 	merged     []format.Entry // all entries between Base and Rows; their objects are the sources from 1 on
 	mergedRows []core.Version // the catalog rows between Catalog and Rows
 }

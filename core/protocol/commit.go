@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"slices"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -9,7 +11,7 @@ import (
 
 // Commit makes the object of a publish visible, in one transaction: step 5 of the rewrite
 // commit protocol. If the object replaces another, the reap-check of that one is armed in the
-// same transaction.
+// same transaction. That also records the object's sources, and asks for its check.
 //
 // Done: a catalog entry names the object, whoever wrote the entry. Again: what the output was
 // derived from has changed, or nothing definite came back; the object stays under its intent.
@@ -40,7 +42,8 @@ func (c *Commit) Step(t core.Turn, e *core.Env, o *plan.Output, du *plan.Durable
 				if c.intent.Key == "" {
 					c.intent = du.Intent
 				}
-				return core.Txn(plan.CommitWrites(&e.Dials, o, du, c.intent, lease, t.Now)...)
+				writes := plan.CommitWrites(&e.Dials, o, du, c.intent, lease, t.Now)
+				return core.Txn(slices.Concat(writes, plan.SourceWrites(&e.Dials, o, du), o.Also)...)
 			})
 			switch {
 			case !answered:

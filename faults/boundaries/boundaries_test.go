@@ -27,7 +27,7 @@ func TestRoles(t *testing.T) {
 			t.Errorf("%s passes %d boundaries", q, roles[q.String()])
 		}
 	}
-	if len(roles) != keys.Queues+23 {
+	if len(roles) != keys.Queues+24 {
 		t.Errorf("%v", roles)
 	}
 	for _, c := range []struct {

@@ -70,6 +70,20 @@ func CountDamage(ctx context.Context, c *cluster.Metadata) (records, copies int6
 	return records, copies, err
 }
 
+// FirstDamage returns the first n recorded ranges that have no intact copy.
+func FirstDamage(ctx context.Context, c *cluster.Metadata, n int) (first []MissingRange, err error) {
+	from, end := keys.DamagedRecordsRange()
+	page, err := c.Meta.Rows(ctx, 0, from, end, n)
+	if err != nil || len(page.Rows) == 0 {
+		return nil, err
+	}
+	err = damagedRanges(ctx, c, from, page.Rows[len(page.Rows)-1].Key+"\x00", func(m MissingRange) error {
+		first = append(first, m)
+		return nil
+	})
+	return first[:min(n, len(first))], err
+}
+
 // DamageIn calls f for the recorded ranges of a stream that have no intact copy.
 func DamageIn(ctx context.Context, c *cluster.Metadata, stream uint64, f func(MissingRange) error) error {
 	from, end := keys.StreamDamageRange(stream)
@@ -90,7 +104,7 @@ func damagedRanges(ctx context.Context, c *cluster.Metadata, from, end string, f
 			return err
 		}
 		for _, m := range rangesOf(id, page.stream, &page.Places[i], &damage) {
-			m.Row = r.Key
+			m.Row, m.Held = r.Key, damage.Holds()
 			if err := f(m); err != nil {
 				return err
 			}

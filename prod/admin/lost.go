@@ -36,6 +36,8 @@ type MissingRange struct {
 
 	Object  string `json:"object,omitempty"`  // the key of the slot or settled object; "": see Slots
 	Damaged bool   `json:"damaged,omitempty"` // a store has the object, with other bytes
+	// Held means that auditors keep the copies from which the settled object might be rebuilt.
+	Held bool `json:"held,omitempty"`
 
 	Row string `json:"-"` // the row of damage/records that says so; "": a batch marker does
 }

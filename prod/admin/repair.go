@@ -14,7 +14,6 @@ import (
 	"nova/core/keys"
 	"nova/internal/retry"
 	"nova/prod/admin/salvage"
-	"nova/prod/auditor"
 	"nova/prod/cluster"
 	"nova/prod/store"
 )
@@ -98,20 +97,6 @@ func (b *allBuckets) salvage(stores []core.Store) *salvage.Cluster {
 	return &salvage.Cluster{Meta: b.c.Checked, Driver: b.Driver, Env: &b.Env, Stores: stores, Now: b.c.Now, Spell: b.c.Spell}
 }
 
-// checkPaused refuses while auditors are at work. A rebuild is safe beside them, but they delete its sources.
-func checkPaused(ctx context.Context, c *cluster.Metadata) error {
-	pauses, err := auditor.Pauses(ctx, c)
-	if err != nil || slices.ContainsFunc(pauses, func(p auditor.Pause) bool { return p.Duty == keys.Orphan.String() }) {
-		return err
-	}
-	nodes, err := Nodes(ctx, c)
-	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive && n.Kind == "auditor" }); i >= 0 {
-		return fmt.Errorf("auditor %s deletes the copies that a rebuild needs: run %s --for 1h --reason rebuild first",
-			nodes[i].Name, c.Spell.Command("nova pause all"))
-	}
-	return err
-}
-
 // checkStopped refuses while a star or an auditor is registered.
 func checkStopped(ctx context.Context, c *cluster.Metadata) error {
 	nodes, err := Nodes(ctx, c)
@@ -138,7 +123,7 @@ type RepairOptions struct {
 	// use must answer.
 	AcceptLoss bool
 	// Rebuild also rebuilds the settled objects that are listed as missing or damaged, as far as their
-	// records have other copies. It gives no record up. The duties must be paused when it begins.
+	// records have other copies. It gives no record up.
 	Rebuild bool
 	// DropDamaged, with Rebuild, also replaces a damaged object of which some records have no copy.
 	DropDamaged bool
@@ -215,12 +200,10 @@ func (b *allBuckets) checkRepair(ctx context.Context, o *RepairOptions) error {
 		return err
 	case o.AcceptLoss:
 		return b.checkCanRebuild(ctx, "")
-	case !o.Rebuild:
-		return nil
-	case len(b.silent) > 0:
+	case o.Rebuild && len(b.silent) > 0:
 		return fmt.Errorf("bucket %s does not answer, and may have copies: bring it back, or retire it first", b.silent[0])
 	}
-	return checkPaused(ctx, b.c.Metadata)
+	return nil
 }
 
 func refusalText(refused error) string {

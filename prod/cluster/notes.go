@@ -20,6 +20,7 @@ var loggedNotes = map[core.NoteKind]struct {
 	core.NoteMissing:             {slog.LevelError, "objects are missing or damaged: no store has them intact. Auditors keep looking"},
 	core.NoteHeld:                {slog.LevelWarn, "work waits for missing objects"},
 	core.NoteLost:                {slog.LevelError, "records are lost, as an operator has accepted: reads of them say so"},
+	core.NoteRebuilt:             {slog.LevelWarn, "a missing or damaged settled object was rebuilt from other copies of its records: none is lost"},
 	core.NoteDutyParked:          {slog.LevelWarn, "a marker failed for good and is parked"},
 	core.NoteFarAhead:            {slog.LevelWarn, "a marker is due too far ahead, and is rescheduled: the undo window or another wait was shortened, or a clock was wrong"},
 	core.NoteStarGone:            {slog.LevelInfo, "a star is taken out of use for good"},

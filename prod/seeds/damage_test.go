@@ -264,17 +264,12 @@ func (s *clusterSeed) repair() {
 	if running {
 		defer s.withRow(keys.Auditor("idle"), "x")()
 	}
-	paused := running && s.oneIn(2, "paused")
-	if paused {
-		s.pause(keys.Orphan)
-		defer s.resume(keys.Orphan)
-	}
 	if silent {
 		defer s.takeDown("x")()
 	}
 	causes := thatApply(map[string]bool{
 		"without --accept-loss": o.Rebuild && o.AcceptLoss, "needs --rebuild": o.DropDamaged && !o.Rebuild,
-		"is running": running && o.AcceptLoss, "nova pause": running && o.Rebuild && !paused,
+		"is running":      running && o.AcceptLoss,
 		"does not answer": silent && (o.Rebuild || o.AcceptLoss),
 	})
 	if o.DryRun || causes != nil {

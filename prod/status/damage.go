@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"nova/core"
 	"nova/core/format"
@@ -16,20 +17,51 @@ import (
 type Damage struct {
 	Records int64 `json:"records"` // chunks of slots, and settled objects, with records that have no intact copy
 	Copies  int64 `json:"copies"`  // slots and objects of backups or the change log that lack a copy
+
+	First []admin.MissingRange `json:"first,omitempty"` // of the records
+}
+
+// namedRanges is how many ranges of damaged records a status names.
+const namedRanges = 3
+
+func (o *Overview) damage(ctx context.Context) (d Damage, err error) {
+	d.Records, d.Copies, err = admin.CountDamage(ctx, o.Metadata)
+	if err == nil && d.Records > 0 {
+		d.First, err = admin.FirstDamage(ctx, o.Metadata, namedRanges)
+	}
+	return d, err
 }
 
 func (d *Damage) problems(spell remedy.Speller) (reasons []string) {
 	if d.Records > 0 {
-		reasons = append(reasons, fmt.Sprintf("records in %s have no intact copy: %s says which. "+
-			"Run %s --for 1h --reason rebuild at once: %s needs copies that auditors delete",
-			count(d.Records, "place", "places"), spell.Command("nova lost ls"), spell.Command("nova pause all"),
-			spell.Command("nova bucket repair --rebuild")))
+		reasons = append(reasons, d.recordsProblem(spell))
 	}
 	if d.Copies > 0 {
 		reasons = append(reasons, fmt.Sprintf("a copy of %s is missing or damaged: %s says where",
 			count(d.Copies, "slot or backup object", "slots or backup objects"), spell.Command("nova lost ls --copies")))
 	}
 	return reasons
+}
+
+// recordsProblem names the first records without an intact copy, and says what becomes of them.
+func (d *Damage) recordsProblem(spell remedy.Speller) string {
+	text := fmt.Sprintf("records in %s have no intact copy: %s says which", count(d.Records, "place", "places"), spell.Command("nova lost ls"))
+	var lost, held []string
+	for _, m := range d.First {
+		if name := fmt.Sprintf("records %d to %d of %q", m.First, m.Last, m.Stream); m.Held {
+			held = append(held, name)
+		} else {
+			lost = append(lost, name)
+		}
+	}
+	if lost != nil {
+		text += fmt.Sprintf(". Auditors cannot rebuild %s: those are lost unless you put their objects back", strings.Join(lost, ", "))
+	}
+	if held != nil {
+		text += fmt.Sprintf(". Auditors try to rebuild %s, and keep the copies for up to an hour. If only some records have a copy, %s saves those",
+			strings.Join(held, ", "), spell.Command("nova bucket repair --rebuild"))
+	}
+	return text
 }
 
 func (s *Status) violationProblems() []string {
@@ -63,6 +95,9 @@ func (o *Overview) tellDamage(ctx context.Context, e *Explanation, id uint64, wa
 			return errEnough
 		}
 		next := "Put the object back. If it is gone for good, give " + remedy.ShellWord(m.Handle()) + " to " + o.Spell.Command("nova lost accept")
+		if m.Held {
+			next = "An auditor rebuilds the object if all its records have other copies. Otherwise: " + next
+		}
 		if m.Accepted {
 			next = "Their loss is accepted: an auditor checks once more, and gives them up"
 		}

@@ -88,6 +88,7 @@ var noteCounters = []struct {
 	{"nova_auditor_orphans_total", "outcomes of the orphan duty", []core.NoteKind{core.NoteOrphanCondemned, core.NoteOrphanReclaimed, core.NoteOrphanVisible, core.NoteOrphanNothing, core.NoteOrphanUploadAborted},
 		"outcome", []string{"condemned", "reclaimed", "visible", "nothing", "upload-aborted"}},
 	{"nova_auditor_slots_missing_total", "checks that found no intact copy of a slot or settled object", []core.NoteKind{core.NoteMissing}, "", nil},
+	{"nova_auditor_objects_rebuilt_total", "missing or damaged settled objects that were rebuilt from other copies", []core.NoteKind{core.NoteRebuilt}, "", nil},
 	{"nova_auditor_ranges_lost_total", "records that were marked as lost", []core.NoteKind{core.NoteLost}, "", nil},
 	{"nova_auditor_chains_settled_total", "chain epochs settled", []core.NoteKind{core.NoteChainSettled}, "", nil},
 	{"nova_auditor_markers_far_total", "markers dated by a wrong clock", []core.NoteKind{core.NoteFarAhead}, "", nil},

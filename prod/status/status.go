@@ -151,10 +151,7 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	read("the closed streams", func() (err error) { s.Closed, err = o.closed(ctx); return err })
 	var ofCopies []string
 	read("the copy", func() error { s.Copy, ofCopies = o.copyOfRecords(ctx, s.At); return nil })
-	read("damage", func() (err error) {
-		s.Damage.Records, s.Damage.Copies, err = admin.CountDamage(ctx, o.Metadata)
-		return err
-	})
+	read("damage", func() (err error) { s.Damage, err = o.damage(ctx); return err })
 	read("the last check of the invariants", func() (err error) { s.Violations, err = admin.RecordedViolations(ctx, o.Metadata); return err })
 	read("the scrub", func() (err error) { s.Scrub, err = o.scrub(ctx, s.At); return err })
 	read("the cut chains", func() (err error) { s.Cuts, err = admin.CountCuts(ctx, o.Metadata); return err })

@@ -18,6 +18,7 @@ import (
 	"nova/prod/auditor"
 	"nova/prod/cluster"
 	"nova/prod/star"
+	"nova/sim/world"
 )
 
 // entries returns the stream's catalog. The lock of the stores is held.
@@ -122,11 +123,15 @@ func (o *operation) rebuild() {
 }
 
 // rebuildBeyondThePause stalls a rebuild between its object and its ref. The pause runs out, and the
-// auditors may delete the object and its sources before the rebuild goes on.
+// auditors rebuild the object themselves. Or they know no sources, as of an object from an earlier release,
+// and may delete the command's object and its sources before the command goes on.
 func (o *operation) rebuildBeyondThePause() {
 	object := o.settle(3)
 	defer o.lose(object)()
 	p, stall := &process{name: "operator"}, pick[time.Duration](o.draw, 12, 12, 12, 1, 4)*time.Second
+	if stall > 4*time.Second {
+		o.s.apply(core.Txn(core.DelRange(keys.SourcesRange(o.id, 0, o.next))), world.When{Admitted: now()})
+	}
 	before, _ := o.find(coreadmin.SettledPrefix, o.next-1)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -152,6 +157,8 @@ func (o *operation) rebuildBeyondThePause() {
 	var missing uint64
 	if err != nil {
 		o.operate(nil, func(ctx context.Context, c *cluster.Cluster) { missing = must(o.scrub(ctx, c)) })
+	}
+	if missing > 0 {
 		o.mayLose(object.First, object.First+missing)
 	}
 	o.accept(missing)

@@ -39,10 +39,7 @@ func withLostObject(t *testing.T, test func(*rebuilding)) {
 		r.eventually("the first slots go", func() bool { return r.standing(second, 0) == 0 })
 		add(3)
 		time.Sleep(3 * time.Second) // They are rewritten, and their slots wait for the read grace.
-		if _, err := r.repair(admin.RepairOptions{}); !says(err, "nova pause all") {
-			t.Errorf("a repair beside auditors: %v", err)
-		}
-		r.serving.end() // The stars remember recent records.
+		r.serving.end()             // The stars remember recent records.
 		r.auditing.end()
 		resume := r.suspendLaws()
 		r.s.locked(func() {

@@ -27,6 +27,7 @@ var KindExcuses = map[string]string{
 const (
 	rareDamage  = "rare: this role must be the first to find a damaged object intact again; cmd/nova.TestObjectLost"
 	rareGiveUp  = "rare: the rewrite of a partly damaged object must fail or lose a race; core/protocol.TestRewriteLife"
+	rareOrphan  = "rare: the orphan duty must be the first to find the successor of its object damaged; core/duty.TestDamageIsFoundBeforeTheSourcesGo"
 	settledOnly = NeverPassed + "this role checks settled objects, and a settled record never returns to a span"
 	tailOnly    = NeverPassed + "the check of a slot's copies reads tails"
 
@@ -63,6 +64,8 @@ var CrashPointExcuses = map[string]string{
 	"protocol.inspectCheckSpan:fetch@gc":                    settledOnly,
 	"protocol.inspectCheckSpan:fetch@orphan":                settledOnly,
 	"protocol.inspectCheckSpan:fetch@reap":                  settledOnly,
+	"protocol.inspectCheckSpan:fetch@trimcheck":             settledOnly,
+	"duty.outputCheckReadSource:get@orphan":                 rareOrphan,
 	"protocol.announceReadIntent:get@auditor":               rareGiveUp,
 	"protocol.announceShareIntent:txn@auditor":              rareGiveUp,
 	"protocol.commitFindEntry:scan@auditor":                 rareGiveUp,

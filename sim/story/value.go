@@ -27,6 +27,7 @@ var printers = []printer{
 	byFields(format.DecodeSettleMarker), byFields(format.DecodeTrimCheckMarker), byFields(format.DecodeParked),
 	byFields(format.DecodeRetentionMarker), byFields(format.DecodeTeardownMarker), byFields(format.DecodeStar),
 	byFields(format.DecodeDamagedRecords), byFields(format.DecodeDamagedCopies),
+	byFields(format.DecodeSource), byFields(format.DecodeUnchecked),
 	byFields(format.DecodeDecommission), byFields(format.DecodeRestored), byFields(format.DecodeScrubProgress),
 }
 

@@ -3,6 +3,7 @@ package salvage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,20 +19,11 @@ import (
 	"nova/prod/driver"
 )
 
-// chunkCopy is a chunk in a slot or in a settled object.
-type chunkCopy struct {
-	format.Chunk
-	object string
-	stores []core.Store // that may have the object
-}
-
-func byFirstRecord(a, b chunkCopy) int { return cmp.Compare(a.First, b.First) }
-
 // target is a catalog entry whose object is missing or damaged.
 type target struct {
 	format.Entry
 	of      *stream
-	inSlots []chunkCopy // of its live records, ascending; their bytes are not checked yet
+	inSlots []plan.ChunkCopy // of its live records, ascending; their bytes are not checked yet
 }
 
 func (t *target) object() keys.Settled { return plan.ObjectOf(t.of.Bucket, t.of.id, &t.Entry) }
@@ -42,7 +34,7 @@ func (c *Cluster) findTargets(ctx context.Context, wanted func(object string) bo
 	if err := c.readStreams(ctx); err != nil {
 		return nil, err
 	}
-	chunks := map[uint64][]chunkCopy{}
+	chunks := map[uint64][]plan.ChunkCopy{}
 	err = c.eachRef(ctx, format.CatalogRow, func(s *stream, ref *plan.RefRow) error {
 		for _, e := range ref.Entries {
 			if t := (target{Entry: e, of: s}); !e.Lost && wanted(t.object().Key()) {
@@ -56,14 +48,14 @@ func (c *Cluster) findTargets(ctx context.Context, wanted func(object string) bo
 	}
 	err = c.readAbsorbed(ctx, chunks)
 	for i := range all {
-		all[i].inSlots = all[i].liveChunks(chunks[all[i].of.id])
+		all[i].inSlots = plan.LiveCopies(&all[i].Entry, all[i].of.watermark, chunks[all[i].of.id])
 	}
 	return all, err
 }
 
 // readAbsorbed gives each stream of a map its chunks in absorbed slots, ascending. Other slots may
 // hold records that were never acknowledged under their numbers.
-func (c *Cluster) readAbsorbed(ctx context.Context, byStream map[uint64][]chunkCopy) error {
+func (c *Cluster) readAbsorbed(ctx context.Context, byStream map[uint64][]plan.ChunkCopy) error {
 	chains, err := c.readChains(ctx)
 	if err != nil {
 		return err
@@ -92,97 +84,50 @@ func (c *Cluster) readAbsorbed(ctx context.Context, byStream map[uint64][]chunkC
 		return err
 	})
 	for _, chunks := range byStream {
-		slices.SortFunc(chunks, byFirstRecord)
+		slices.SortFunc(chunks, plan.ByFirstRecord)
 	}
 	return err
 }
 
-// readChunks reads an object's footer. It returns no chunk if that is missing or damaged everywhere.
-func (c *Cluster) readChunks(ctx context.Context, stores []core.Store, key string) (all []chunkCopy, err error) {
-	read := protocol.ReadSlot{Settled: strings.HasPrefix(key, admin.SettledPrefix)}
-	var v core.Verdict
+// run runs a machine to its verdict.
+func (c *Cluster) run(ctx context.Context, step func(core.Turn) core.Verdict) (v core.Verdict, err error) {
 	err = c.Driver.Run(ctx, driver.StepFunc(func(t core.Turn) bool {
-		v = read.Step(t, c.Env, stores, key, format.FooterWindow{})
+		v = step(t)
 		return v != core.Working
 	}))
+	return v, err
+}
+
+// readChunks reads an object's footer. It returns no chunk if that is missing or damaged everywhere.
+func (c *Cluster) readChunks(ctx context.Context, stores []core.Store, key string) ([]plan.ChunkCopy, error) {
+	read := protocol.ReadSlot{Settled: strings.HasPrefix(key, admin.SettledPrefix)}
+	v, err := c.run(ctx, func(t core.Turn) core.Verdict { return read.Step(t, c.Env, stores, key, format.FooterWindow{}) })
 	if err != nil || v == core.Again {
 		return nil, cmp.Or(err, c.Driver.Explain(fmt.Errorf("read %s: no bucket answers: try again", key)))
 	}
-	for _, x := range read.Footer.Chunks() {
-		all = append(all, chunkCopy{x, key, stores})
-	}
-	return all, nil
+	return plan.CopiesIn(read.Footer, key, stores), nil
 }
 
-// liveChunks returns those of a stream's ascending chunks that have live records of the entry. The
-// times tell them from other records under the same numbers, as after the loss of a stream's end.
-func (t *target) liveChunks(chunks []chunkCopy) []chunkCopy {
-	at := func(seq uint64) int {
-		i, _ := slices.BinarySearchFunc(chunks, chunkCopy{Chunk: format.Chunk{First: seq}}, byFirstRecord)
-		return i
-	}
-	return slices.DeleteFunc(slices.Clone(chunks[at(t.First):at(t.End())]), func(c chunkCopy) bool {
-		otherTime := c.LastTimestamp < t.FirstTimestamp || c.FirstTimestamp > t.LastTimestamp
-		return c.End() <= t.firstLive() || c.End() > t.End() || otherTime
-	})
+// intactCopies picks from some chunks one intact copy of each live chunk of an entry that has one.
+func (c *Cluster) intactCopies(ctx context.Context, t *target, found []plan.ChunkCopy) ([]plan.ChunkCopy, error) {
+	return c.pickCopies(ctx, plan.GroupCopies(&t.Entry, t.of.watermark, t.object().Key(), found))
 }
 
-// intactCopies picks from ascending chunks one intact copy of each live chunk of an entry that has one.
-func (c *Cluster) intactCopies(ctx context.Context, t *target, found []chunkCopy) (picked []chunkCopy, err error) {
-	found = unambiguous(t.liveChunks(found), t.object().Key())
-	intact, err := c.checkChunks(ctx, found)
-	for i, x := range found {
-		if n := len(picked); intact[i] && (n == 0 || picked[n-1].End() <= x.First) {
-			picked = append(picked, x)
-		}
+// pickCopies returns an intact copy from each group that has one. Without an error, the others have none.
+func (c *Cluster) pickCopies(ctx context.Context, groups [][]plan.ChunkCopy) ([]plan.ChunkCopy, error) {
+	var pick protocol.PickCopies
+	v, err := c.run(ctx, func(t core.Turn) core.Verdict { return pick.Step(t, c.Env, groups) })
+	if err != nil || v == core.Again {
+		return nil, cmp.Or(err, c.Driver.Explain(errors.New("check the copies of some records: a bucket does not answer: try again")))
 	}
-	return picked, err
-}
-
-// unambiguous returns ascending chunks without those that disagree about a record, as a slot does that
-// is put back after its sequence numbers were given out again. The chunks of the object own are right.
-func unambiguous(chunks []chunkCopy, own string) (right []chunkCopy) {
-	for len(chunks) > 0 {
-		first, n, end, agree := chunks[0], 1, chunks[0].End(), true
-		for ; n < len(chunks) && chunks[n].First < end; n++ {
-			c := &chunks[n]
-			end, agree = max(end, c.End()), agree && c.First == first.First && c.Count == first.Count && c.CRC == first.CRC
-		}
-		for _, c := range chunks[:n] {
-			if agree || c.object == own {
-				right = append(right, c)
-			}
-		}
-		chunks = chunks[n:]
-	}
-	return right
-}
-
-// checkChunks reports for each chunk whether a store has its bytes. Without an error, false is definite.
-func (c *Cluster) checkChunks(ctx context.Context, chunks []chunkCopy) ([]bool, error) {
-	intact := make([]bool, len(chunks))
-	return intact, concurrently(chunks, func(i int, x chunkCopy) (err error) {
-		for _, store := range x.stores {
-			o := core.OK
-			if !x.Lost() { // A lost chunk has no bytes.
-				o = c.Driver.Do(ctx, core.Check(core.Obj{Store: store, Key: x.object}, x.Off, x.Len, x.CRC)).Outcome
-			}
-			if o == core.OK {
-				intact[i] = true
-				return nil
-			} else if !protocol.IsBad(o) {
-				err = c.Driver.Explain(fmt.Errorf("check %s in the store %s: %s: try again", x.object, store, o))
-			}
-		}
-		return err
-	})
+	return pick.Picked, nil
 }
 
 // width is how many requests are in flight at once.
 const width = 32
 
 // concurrently calls f for each item, and stops soon after the first error.
-func concurrently[T string | chunkCopy | []replacement](items []T, f func(int, T) error) error {
+func concurrently[T string | []replacement](items []T, f func(int, T) error) error {
 	var failed [width]error
 	for from := 0; from < len(items) && cmp.Or(failed[:]...) == nil; from += width {
 		var calls sync.WaitGroup

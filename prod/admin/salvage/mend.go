@@ -49,7 +49,9 @@ func originOf(o keys.Settled) origin { return origin{o.Stream, o.Inc} }
 // no record up. The others get entries without an object, stay listed as missing, and are added to the
 // loss; if their old object is put back, the next Mend takes them from it.
 //
-// Auditors may be running. If they delete a source or change the entry meanwhile, Mend fails.
+// Auditors rebuild an object by themselves only if they can do so whole, and from the sources that a
+// rewrite has recorded. Mend searches the buckets instead. Auditors may be running: if they delete a source
+// or change the entry meanwhile, Mend fails, unless they have rebuilt the object.
 func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 	damaged := map[string]*format.DamagedRecords{} // by object
 	from, end := keys.DamagedRecordsRange()
@@ -64,7 +66,11 @@ func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 	m := mender{Cluster: c, MendOptions: o, loss: loss, putBack: map[string]bool{}, lacking: map[origin]bool{}}
 	targets, err := c.findTargets(ctx, func(object string) bool { return damaged[object] != nil })
 	for i := 0; i < len(targets) && err == nil; i++ {
-		err = m.mend(ctx, &targets[i], damaged[targets[i].object().Key()])
+		t, before := &targets[i], *loss
+		err = m.mend(ctx, t, damaged[t.object().Key()])
+		if (err != nil || loss.Records > before.Records) && m.isRebuilt(ctx, t) {
+			*loss, err = before, nil
+		}
 	}
 	if err != nil {
 		return err
@@ -79,6 +85,18 @@ func (c *Cluster) Mend(ctx context.Context, o MendOptions, loss *Loss) error {
 		}
 	}
 	return nil
+}
+
+// isRebuilt reports whether a new object has taken the place of a whole entry, and is not listed as damaged.
+func (m *mender) isRebuilt(ctx context.Context, t *target) bool {
+	key := keys.DamagedRecords(t.of.id, t.First)
+	listed, err := m.Meta.Rows(ctx, 0, key, key+"\x00", 1)
+	if err != nil || len(listed.Rows) > 0 {
+		return false
+	}
+	return slices.ContainsFunc(m.refOf(ctx, t).Entries, func(e format.Entry) bool {
+		return e.First <= t.First && e.End() >= t.End() && !e.Lost && e.CreatedRev != t.CreatedRev
+	})
 }
 
 func (m *mender) armReap(object string) core.Write {
@@ -133,13 +151,13 @@ func (m *mender) mend(ctx context.Context, t *target, damage *format.DamagedReco
 
 // reapPutBack returns reap-checks for the sources that were put back after their ref had gone, unless
 // another entry still waits for them. Any object of another incarnation has its watcher.
-func (m *mender) reapPutBack(ctx context.Context, t *target, chunks []chunkCopy) (reaps []core.Write, err error) {
+func (m *mender) reapPutBack(ctx context.Context, t *target, chunks []plan.ChunkCopy) (reaps []core.Write, err error) {
 	own, armed := t.object(), map[string]bool{}
 	for _, c := range chunks {
-		source, err := keys.ParseSettled(c.object)
-		if err == nil && source != own && source.Inc == own.Inc && !armed[c.object] {
-			reaps, armed[c.object] = append(reaps, m.armReap(c.object)), true
-			m.putBack[c.object] = true
+		source, err := keys.ParseSettled(c.Object)
+		if err == nil && source != own && source.Inc == own.Inc && !armed[c.Object] {
+			reaps, armed[c.Object] = append(reaps, m.armReap(c.Object)), true
+			m.putBack[c.Object] = true
 		}
 	}
 	if reaps == nil {
@@ -182,7 +200,7 @@ func listGaps(r *replacement, since core.Ms) (gaps []format.Records) {
 }
 
 // findCopies returns an intact copy of each live chunk of an entry that has one, ascending.
-func (m *mender) findCopies(ctx context.Context, t *target) (found []chunkCopy, err error) {
+func (m *mender) findCopies(ctx context.Context, t *target) (found []plan.ChunkCopy, err error) {
 	own := t.object()
 	objects, err := m.locate(ctx, m.Stores, keys.StreamPrefix(own.Bucket, own.Stream))
 	if err != nil {
@@ -197,7 +215,5 @@ func (m *mender) findCopies(ctx context.Context, t *target) (found []chunkCopy, 
 			found = append(found, chunks...)
 		}
 	}
-	found = append(found, t.inSlots...)
-	slices.SortStableFunc(found, byFirstRecord)
-	return m.intactCopies(ctx, t, found)
+	return m.intactCopies(ctx, t, append(found, t.inSlots...))
 }

@@ -25,11 +25,11 @@ type replacement struct {
 // part is a new entry.
 type part struct {
 	format.Entry
-	body []core.Piece // of its object; nil: the records have no copy
+	copies []plan.ChunkCopy // of its chunks; nil: the records have none
 }
 
 // layOut plans an object for each run of chunks that touch, and a lost entry for each gap.
-func layOut(old *target, chunks []chunkCopy) replacement {
+func layOut(old *target, chunks []plan.ChunkCopy) replacement {
 	r := replacement{old: old}
 	gap := old.Entry // A gap has the times of its neighbours. One that begins the old object still names it.
 	endGap := func(end uint64, newest core.Ms, lastTimestamp uint64) {
@@ -40,40 +40,25 @@ func layOut(old *target, chunks []chunkCopy) replacement {
 		}
 	}
 	for len(chunks) > 0 {
-		n := 1
-		for n < len(chunks) && chunks[n].First == chunks[n-1].End() {
-			n++
-		}
-		p := objectOf(&old.Entry, chunks[:n])
+		p := objectOf(&old.Entry, plan.Touching(chunks))
 		endGap(p.First, p.Oldest, p.FirstTimestamp)
-		r.parts, chunks = append(r.parts, p), chunks[n:]
+		r.parts, chunks = append(r.parts, p), chunks[len(p.copies):]
 		gap = format.Entry{Epoch: old.Epoch, First: p.End(), Class: old.Class, Oldest: p.Newest, FirstTimestamp: p.LastTimestamp}
 	}
 	endGap(old.End(), old.Newest, old.LastTimestamp)
 	return r
 }
 
-// objectOf plans the next revision of an old object, from chunks that touch.
-func objectOf(old *format.Entry, run []chunkCopy) part {
-	p, first, last := part{Entry: *old}, &run[0], &run[len(run)-1]
+// objectOf plans the next revision of an old object, from chunks that touch. Until the part is published,
+// its entry names no existing object.
+func objectOf(old *format.Entry, run []plan.ChunkCopy) part {
+	p, first, last := part{Entry: *old, copies: run}, &run[0], &run[len(run)-1]
 	p.First, p.Count, p.LiveFrom = first.First, last.End()-first.First, max(first.First, old.LiveFrom)
 	p.Oldest, p.Newest, p.Revision = first.Oldest, first.Newest, old.Revision+1
 	p.FirstTimestamp, p.LastTimestamp = first.FirstTimestamp, last.LastTimestamp
-	var chunks []format.Chunk
-	var size int64
 	for _, c := range run {
-		var from []core.Obj
-		for _, store := range c.stores {
-			from = append(from, core.Obj{Store: store, Key: c.object})
-		}
-		if !c.Lost() {
-			p.body = append(p.body, core.Piece{Kind: core.Range, From: from[0], Also: from[1:], Off: c.Off, Len: c.Len, CRC: c.CRC})
-		}
-		c.Off, size = size, size+c.Len
-		chunks, p.Oldest, p.Newest = append(chunks, c.Chunk), min(p.Oldest, c.Oldest), max(p.Newest, c.Newest)
+		p.Oldest, p.Newest = min(p.Oldest, c.Oldest), max(p.Newest, c.Newest)
 	}
-	tail, window := format.EncodeTail(format.SettledObject, size, chunks)
-	p.Footer, p.Bytes, p.body = window, size+int64(len(tail)), append(p.body, core.LiteralBody(tail)...)
 	return p
 }
 
@@ -91,7 +76,7 @@ func (c *Cluster) replace(ctx context.Context, r replacement) error {
 	var later []replacement
 	for _, p := range r.parts {
 		switch {
-		case p.body == nil:
+		case p.copies == nil:
 		case len(compares) == c.mostOutputs():
 			later = append(later, replacement{old: &target{Entry: p.Entry, of: r.old.of}, parts: []part{p}})
 		default:
@@ -121,13 +106,18 @@ func (c *Cluster) replaceAll(ctx context.Context, all []replacement) (err error)
 	return err
 }
 
-// swap replaces the row of an entry by as many rows as the new entries need.
-func (c *Cluster) swap(ctx context.Context, old *target, entries []format.Entry, writes []core.Write) error {
-	var ref plan.RefRow
-	from, end := keys.RefRange(old.of.id, old.First)
+// refOf reads the ref that now covers the first record of an entry. Without an answer, the ref is empty.
+func (c *Cluster) refOf(ctx context.Context, t *target) (ref plan.RefRow) {
+	from, end := keys.RefRange(t.of.id, t.First)
 	if page := c.Driver.Do(ctx, core.Scan(from, end, 1)); len(page.Rows) > 0 {
 		ref, _ = plan.DecodeRefRow(page.Rows[0]) // A damaged row has no entries.
 	}
+	return ref
+}
+
+// swap replaces the row of an entry by as many rows as the new entries need.
+func (c *Cluster) swap(ctx context.Context, old *target, entries []format.Entry, writes []core.Write) error {
+	ref := c.refOf(ctx, old)
 	i := slices.Index(ref.Entries, old.Entry)
 	if i < 0 {
 		return fmt.Errorf("the ref of %s has changed, or the metastore does not answer: try again", old.object().Key())

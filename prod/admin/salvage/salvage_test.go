@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -232,20 +231,5 @@ func TestMendLeavesOutOnlyWhatIsListedAndHasNoBytesToKeep(t *testing.T) {
 		if err != nil || loss.Rebuilt != c.rebuilt || loss.Passed != c.passed || r.replaced != (c.rebuilt > 0 && !c.options.DryRun) {
 			t.Errorf("%s: %+v, %v; the ref is replaced: %v", name, loss, err, r.replaced)
 		}
-	}
-}
-
-func TestCopiesThatDisagreeAreNoCopies(t *testing.T) {
-	in := func(object string, first uint64, count, crc uint32) chunkCopy {
-		return chunkCopy{format.Chunk{First: first, Count: count, CRC: crc}, object, nil}
-	}
-	found := []chunkCopy{
-		in("a", 0, 2, 1), in("b", 0, 2, 1),
-		in("a", 2, 1, 2), in("b", 2, 1, 3),
-		in("a", 3, 3, 4), in("own", 3, 1, 5), in("b", 5, 1, 6),
-		in("a", 6, 1, 7),
-	}
-	if got, want := unambiguous(found, "own"), []chunkCopy{found[0], found[1], found[5], found[7]}; !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, want %v", got, want)
 	}
 }

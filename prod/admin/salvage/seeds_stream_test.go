@@ -1,6 +1,7 @@
 package salvage
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -146,7 +147,8 @@ func (s *seed) scrub() {
 func watchers(markers []core.Row, object keys.Settled) (found []string) {
 	key, derived := object.Key(), object.Derived().Key()
 	for _, row := range markers {
-		if strings.HasSuffix(row.Key, key) || strings.HasSuffix(row.Key, derived) && row.Rev == object.Inc.CreatedRev {
+		intent, _ := format.DecodeIntent(row.Val) // A shared one says when it was created.
+		if strings.HasSuffix(row.Key, key) || (strings.HasSuffix(row.Key, derived) && cmp.Or(intent.CreatedRev, row.Rev) == object.Inc.CreatedRev) {
 			found = append(found, row.Key)
 		}
 	}

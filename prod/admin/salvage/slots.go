@@ -60,7 +60,7 @@ func (s *slotSurvey) remaining(stores []core.Store) []core.Store {
 // unabsorbedSlot is what the buckets have of a slot. A fence has no chunks.
 type unabsorbedSlot struct {
 	number uint64
-	chunks []chunkCopy
+	chunks []plan.ChunkCopy
 	kept   bool // a bucket that remains has its footer
 }
 
@@ -81,7 +81,7 @@ func (s *slotSurvey) checkUnabsorbed(ctx context.Context, ch *chain) (whole bool
 		}
 	}
 	whole, next := len(s.remaining(ch.Const.Stores)) > 0, ch.Checkpoint
-	var kept []chunkCopy
+	var kept []plan.ChunkCopy
 	var cut bool
 	for _, x := range slots {
 		unseen := x.number > next && !s.answers // The bucket in question may have the slots between.
@@ -150,12 +150,12 @@ func (s *slotSurvey) isFence(ctx context.Context, ch *chain, slot uint64) bool {
 
 // checkSpans reads all refs before it checks any: etcd may compact their revision meanwhile.
 func (s *slotSurvey) checkSpans(ctx context.Context) error {
-	var spans []chunkCopy
+	var spans []plan.ChunkCopy
 	if err := s.eachRef(ctx, format.SpanRow, func(of *stream, ref *plan.RefRow) error {
 		stores := s.remaining(ref.Stores)
 		for _, x := range ref.Spans {
 			if slices.Contains(ref.Stores, s.gone) && x.Chunk.End() > of.watermark {
-				spans = append(spans, chunkCopy{x.Chunk, keys.Slot(ref.Star, ref.Epoch, x.Slot), stores})
+				spans = append(spans, plan.ChunkCopy{Chunk: x.Chunk, Object: keys.Slot(ref.Star, ref.Epoch, x.Slot), Stores: stores})
 			}
 		}
 		return nil
@@ -166,20 +166,22 @@ func (s *slotSurvey) checkSpans(ctx context.Context) error {
 }
 
 // check counts the chunks that have no intact copy.
-func (s *slotSurvey) check(ctx context.Context, chunks []chunkCopy) error {
-	intact, err := s.checkChunks(ctx, chunks)
+func (s *slotSurvey) check(ctx context.Context, chunks []plan.ChunkCopy) error {
+	intact, err := s.pickCopies(ctx, slices.Collect(slices.Chunk(chunks, 1)))
 	if err != nil {
 		return err
 	}
-	for i, x := range chunks {
-		if !intact[i] {
+	for _, x := range chunks { // The intact ones are in the same order.
+		if len(intact) > 0 && intact[0].Chunk == x.Chunk && intact[0].Object == x.Object {
+			intact = intact[1:]
+		} else {
 			s.count(x)
 		}
 	}
 	return nil
 }
 
-func (s *slotSurvey) count(lost ...chunkCopy) {
+func (s *slotSurvey) count(lost ...plan.ChunkCopy) {
 	for _, x := range lost {
 		if of := s.streams[x.Stream]; of != nil && !s.counted[x.Chunk] {
 			s.counted[x.Chunk] = true

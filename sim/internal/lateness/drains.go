@@ -1,6 +1,8 @@
 package lateness
 
 import (
+	"strings"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
@@ -13,9 +15,10 @@ const jobLevel = 1
 // drain has the rules for every queue.
 type drain struct {
 	*loop
-	queue keys.Queue
-	rev   int64           // of the metastore as the pass began
-	named map[string]bool // the keys that the pass's jobs have read or compared; never ranged over
+	queue        keys.Queue
+	rev          int64           // of the metastore as the pass began
+	named        map[string]bool // the keys that the pass's jobs have read or compared; never ranged over
+	asksForHolds bool            // a job of the pass has read the rows of damage/
 }
 
 // marker is a row that a drain scans: a marker, or its schedule row.
@@ -24,7 +27,9 @@ type marker struct {
 	row      core.Row
 }
 
-func (d *drain) begin() { d.rev, d.named = d.World.Meta.Rev(), map[string]bool{} }
+func (d *drain) begin() {
+	d.rev, d.named, d.asksForHolds = d.World.Meta.Rev(), map[string]bool{}, false
+}
 
 func (d *drain) replied(*sim.Effect, *core.Reply) {}
 
@@ -34,6 +39,7 @@ func (d *drain) sent(e *sim.Effect) {
 	}
 	d.requireWidth(e, jobLevel, d.width(), "jobs")
 	d.named[e.Op.Key] = true
+	d.asksForHolds = d.asksForHolds || (e.Op.Kind == core.KScan && strings.HasPrefix(e.Op.Key, "damage/"))
 	for i := range e.Op.Txn {
 		d.named[e.Op.Txn[i].Version.Key] = true
 	}
@@ -83,12 +89,13 @@ func (d *drain) ripe(shard int) (ripe []marker) {
 	return ripe
 }
 
-// hasRun reports whether the pass has had a job for a marker. One that waits for a backup never names its marker.
+// hasRun reports whether the pass has had a job for a marker. One that waits for a backup or a rebuild never names
+// its marker.
 func (d *drain) hasRun(m *marker) bool {
 	switch {
 	case d.named[m.Key()]:
 		return true
-	case !d.named[core.FloorQueue]:
+	case !d.named[core.FloorQueue] && !d.asksForHolds:
 		return false
 	case d.queue == keys.Reap:
 		value, _ := format.DecodeReapMarker(m.row.Val) // A damaged marker is not confirmed.

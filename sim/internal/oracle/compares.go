@@ -53,6 +53,10 @@ func mayWriteBlind(c *world.Change, role string) bool {
 		return !strings.HasPrefix(c.Key, "sched/orphan/")
 	case "notice", "late":
 		return put
+	case "source", "checked": // They never change, and go after the objects that they describe.
+		return !put
+	case "damage": // A second rebuild of the same records prolongs the hold of the first.
+		return put && strings.HasPrefix(c.Key, "damage/repaired/")
 	case "empty": // Nothing is decided by a hint.
 		return true
 	case "park":

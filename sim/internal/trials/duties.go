@@ -67,14 +67,14 @@ func (t *trial) meet() {
 	t.failAt = t.random.IntN(30)
 	t.audit(queue, 4)
 	recorded := t.row(keys.DamagedRecords(t.stream, p.First)).Rev != 0
-	seen = seen && !t.isReplaced(&p)
-	if t.home().Lookup(p.Key) == nil || (seen && !recorded) || (trimmed && t.hasMarker(queue)) {
+	neglected := t.home().Lookup(p.Key) == nil || (seen && !recorded)
+	if (neglected && !t.isReplaced(&p)) || (trimmed && t.hasMarker(queue)) {
 		t.wrong(fmt.Sprintf("the %s duty has met %s; recorded: %t, marker: %t", queue, p.Key, recorded, t.hasMarker(queue)))
 	}
 }
 
 // isReplaced reports whether another object now has every live record of a place intact. A GC rewrite
-// may adopt the output of an attempt from before the harm.
+// may adopt the output of an attempt from before the harm, and the auditor may rebuild the object.
 func (t *trial) isReplaced(p *checks.Place) bool {
 	return slices.ContainsFunc(checks.PlacesOf(t.world, &t.env.Stores, t.stream), func(q checks.Place) bool {
 		return q.Key != p.Key && slices.Equal(keptRecords([]checks.Place{q}), keptRecords([]checks.Place{*p})) && t.damageOf(&q, "", false).Ranges == nil
@@ -103,6 +103,7 @@ func (t *trial) arm(queue keys.Queue, p *checks.Place) {
 func (t *trial) follow() {
 	t.dropWork(keys.Reap)
 	t.dropRows("due/orphan/")
+	t.dropRows("source/") // So no object can be rebuilt.
 	var stay []string
 	var lost format.DamagedRecords
 	touched := map[string]bool{}
