@@ -296,21 +296,24 @@ func (c *Count) String() string {
 type Situation uint8
 
 const (
-	TimesApart      Situation = iota // a client appends a chunk whose records are further apart than clocks may be
-	TimesFall                        // a client appends a chunk that is older than the one before it in the stream
-	FullTxn                          // a transaction has about as many writes as the metastore takes
-	ClockBehind                      // a clock falls behind all others while its process lives
-	TourStruck                       // a tour strikes an effect
-	RequestAimed                     // a request is aimed at a passing state
-	FaultAimed                       // a second fault is
-	ReapUnderFaults                  // a reap deletes an object while clients make requests and faults are drawn
-	RoundAwaited                     // a teardown finds it too early for a round of rewrites, by an erasure delay that is not the default
-	ScrubPassed                      // a part of the scrub ends a pass
-	ScrubFound                       // the scrub has reported a harmed object within one pass
+	TimesApart        Situation = iota // a client appends a chunk whose records are further apart than clocks may be
+	TimesFall                          // a client appends a chunk that is older than the one before it in the stream
+	FullTxn                            // a transaction has about as many writes as the metastore takes
+	ClockBehind                        // a clock falls behind all others while its process lives
+	TourStruck                         // a tour strikes an effect
+	RequestAimed                       // a request is aimed at a passing state
+	FaultAimed                         // a second fault is
+	ReapUnderFaults                    // a reap deletes an object while clients make requests and faults are drawn
+	RoundAwaited                       // a teardown finds it too early for a round of rewrites, by an erasure delay that is not the default
+	ScrubPassed                        // a part of the scrub ends a pass
+	ScrubFound                         // the scrub has reported a harmed object within one pass
+	ObjectRebuilt                      // a damaged settled object whose records all had a copy is replaced by a whole one
+	RebuildImpossible                  // a settled object is recorded as damaged, and some of its records have no copy
 	situations
 )
 
-var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected", "request-aimed", "fault-aimed", "reap-under-faults", "round-awaited", "scrub-passed", "scrub-found"}
+var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected", "request-aimed", "fault-aimed", "reap-under-faults", "round-awaited", "scrub-passed", "scrub-found",
+	"object-rebuilt", "rebuild-impossible"}
 
 func (x Situation) String() string {
 	if x < situations {

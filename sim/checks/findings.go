@@ -131,8 +131,8 @@ func hasWrite(op *core.Op, verb core.Verb, prefix string) bool {
 	return slices.ContainsFunc(op.Txn, func(w core.Write) bool { return w.Verb == verb && strings.HasPrefix(w.Version.Key, prefix) })
 }
 
-func (f *Findings) placeIn(id uint64, object string) (Place, bool) {
-	for _, p := range PlacesOf(f.sim.World, &f.sim.Stores, id) {
+func placeIn(s *sim.Sim, id uint64, object string) (Place, bool) {
+	for _, p := range PlacesOf(s.World, &s.Stores, id) {
 		if p.Key == object {
 			return p, true
 		}
@@ -146,11 +146,14 @@ func (f *Findings) whyNoDamage(e *sim.Effect, c *world.Change) string {
 	is, _ := format.DecodeDamagedCopies(c.Val)
 	accused := is.Bad
 	if id, _, err := keys.ParseDamagedRecords(c.Key); err == nil {
+		if countsTry(c) {
+			return ""
+		}
 		if !hasWrite(&e.Op, core.VIf, keys.Stream(id)) || !hasWrite(&e.Op, core.VIf, "ref/") {
 			return "does not compare the descriptor and the ref: the object may be gone by right"
 		}
 		records, _ := format.DecodeDamagedRecords(c.Val)
-		p, _ := f.placeIn(id, records.Object)
+		p, _ := placeIn(f.sim, id, records.Object)
 		object, accused = p.Key, p.Stores
 	}
 	for _, store := range accused {
@@ -159,6 +162,14 @@ func (f *Findings) whyNoDamage(e *sim.Effect, c *world.Change) string {
 		}
 	}
 	return ""
+}
+
+// countsTry reports whether a change of a row of damage/records changes only its hold.
+func countsTry(c *world.Change) bool {
+	was, _ := format.DecodeDamagedRecords(c.Was)
+	is, _ := format.DecodeDamagedRecords(c.Val)
+	was.Hold = is.Hold
+	return !c.New && was.Encode() == c.Val
 }
 
 func (f *Findings) whyStillDamaged(e *sim.Effect, c *world.Change) string {
@@ -177,7 +188,7 @@ func (f *Findings) whyNotResolved(e *sim.Effect, c *world.Change) string {
 		return ""
 	}
 	name, _ := keys.ParseSettled(object)
-	if p, live := f.placeIn(name.Stream, object); live && !p.Readable(f.sim.World) && !isListedAsDamaged(f.sim, object) {
+	if p, live := placeIn(f.sim, name.Stream, object); live && !p.Readable(f.sim.World) && !isListedAsDamaged(f.sim, object) {
 		return "tells nobody that " + object + " is missing"
 	}
 	return ""

@@ -16,6 +16,7 @@ type Observer struct {
 	Changed    func(cs []world.Change)
 	AllChanges func(cs []world.Change)  // also those of gates, and while the metastore is lost
 	Committed  func(slot *world.Object) // once for each slot, in the order of its chain
+	Resumed    func()                   // the metastore is back, perhaps with older rows
 }
 
 // Observe adds an observer.

@@ -49,6 +49,11 @@ func (j *Judge) Resume() (committed []*world.Object) {
 	j.law = j.lawOf(j.sim.World, "on the new metastore")
 	j.law.ExpectAsks()
 	j.law.ExpectSizes()
+	for _, o := range j.observers {
+		if o.Resumed != nil {
+			o.Resumed()
+		}
+	}
 	return j.ledger.recommit(j.sim)
 }
 

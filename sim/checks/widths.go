@@ -147,6 +147,8 @@ func groupAt(s *sim.Sim, root string, e *sim.Effect, level int) group {
 		return drainGroup(d, root)
 	case level == 4 && root == keys.Denorm.String(): // the members; what is staged for them
 		return group{"MemberWidth", d.MemberWidth, false}
+	case level == 3 && root == keys.TrimCheck.String() && e.Op.Kind != core.KDelete: // the checks of new objects
+		return group{"ProbeWidth", d.ProbeWidth, false}
 	case level > 2 && leaf:
 		return dutyGroup(s, root, &e.Op)
 	}

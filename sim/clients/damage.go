@@ -23,7 +23,8 @@ type damages struct {
 	harmedOutputs int
 	aimed         map[string]int // see harmAimed: how often it has acted, by role, row or output
 	judge         *checks.Judge
-	scrubber      *scrubActor // the last one, or nil
+	rebuilds      *checks.Rebuilds // nil without a judge
+	scrubber      *scrubActor      // the last one, or nil
 }
 
 // inSome makes a choice below n that follows from a key. A record repeats it.
@@ -147,12 +148,12 @@ func (w *Workload) followHarm(s *sim.Sim, key string) {
 }
 
 // acceptDamage accepts every row of damage/records. The invariants hear only of the records that are
-// damaged indeed: the others must not be given up.
+// damaged indeed: the others must not be given up. After the faults, it waits for the rebuilds that are owed.
 func (w *Workload) acceptDamage(s *sim.Sim) {
 	for _, r := range rowsUnder(s, "damage/records") {
 		id, _, _ := keys.ParseDamagedRecords(r.Key)
 		damage, _ := format.DecodeDamagedRecords(r.Val)
-		if damage.Accepted {
+		if damage.Accepted || (w.stopped && w.rebuilds != nil && w.rebuilds.Owes(r.Key)) {
 			continue
 		}
 		for _, c := range w.heldChunks(s, damage.Object) {

@@ -8,6 +8,7 @@ import (
 	"nova/core/keys"
 	"nova/core/law"
 	"nova/sim"
+	"nova/sim/checks"
 )
 
 // keepFull leaves the metastore without space for a long while after the faults, in every
@@ -66,7 +67,30 @@ func (w *Workload) overdue(s *sim.Sim, owed []core.Obj) []core.Obj {
 	}
 	// A probe that was under way as its stream was deleted has resolved its marker. The next
 	// marker is the teardown's to arm, and that takes space.
-	return slices.DeleteFunc(w.unconfirmedDead(s), func(object core.Obj) bool { return !slices.Contains(owed, object) })
+	return slices.DeleteFunc(w.unconfirmedDead(s), func(object core.Obj) bool {
+		return !slices.Contains(owed, object) || w.awaitsRebuild(s, object.Key)
+	})
+}
+
+// awaitsRebuild reports whether a replaced object has records that are damaged in its successor, or are
+// recorded as such. It must stay, because recording the damage, rebuilding and ending the hold all take space.
+func (w *Workload) awaitsRebuild(s *sim.Sim, key string) bool {
+	name, _ := keys.ParseSettled(key)
+	row, replaced := s.World.Meta.Lookup(keys.SourceOf(name).Key())
+	if !replaced {
+		return false
+	}
+	source, _ := format.DecodeSource(row.Val) // Package law reports a row that does not parse or decode.
+	overlaps := func(r format.Records) bool { return r.First < source.End && name.First < r.End }
+	from, end := keys.HoldingRange()
+	isHeld := slices.ContainsFunc(checks.Rows(&s.World.Meta, from, end), func(r core.Row) bool {
+		id, _, _ := keys.ParseHolding(r.Key)
+		damage, _ := format.DecodeDamagedRecords(r.Val)
+		return id == name.Stream && damage.Holds() && slices.ContainsFunc(damage.Ranges, overlaps)
+	})
+	return isHeld || slices.ContainsFunc(checks.PlacesOf(s.World, &s.Stores, name.Stream), func(p checks.Place) bool {
+		return w.harmed[p.Key] && overlaps(format.Records{First: p.First, End: p.End})
+	})
 }
 
 // unconfirmedDead returns the dead objects whose reap-check is ripe and not confirmed. An object

@@ -25,6 +25,7 @@ func (w *Workload) beginTheme(s *sim.Sim) {
 	}
 	checks.ObserveFindings(s, w.judge)
 	checks.ObserveStars(s, w.judge)
+	w.rebuilds = checks.ObserveRebuilds(s, w.judge, func(key string) bool { return w.harmed[key] }, func() bool { return w.stopped })
 	lateness.Observe(s, w.judge)
 	if s.Options.Scrubs {
 		w.scrubs = scrubs.Observe(s, w.judge, scrubbed{w})
