@@ -12,7 +12,7 @@ import (
 //
 //   - dailyReadStream, dailyReadRef, dailyReadFooter only read, so a crash leaves M.
 //   - dailyResolve: { M@, ref@ ; −M, +due/gc }, or { M@ ; −M } if no chunk is dead. If the footer is missing or
-//     damaged, M comes back a day later, because the object may be back by then.
+//     damaged, the GC rewrite finds out whether that concerns live records.
 type dailyGC struct {
 	task
 	step       dailyStep
@@ -73,7 +73,7 @@ func (d *dailyGC) run(t core.Turn, e *core.Env, due *Due, id uint64) core.Verdic
 			}
 			d.step = dailyResolve
 		case dailyResolve:
-			return d.do(t, func() core.Op { return due.Resolve(d.successor(t.Now, e, id)...) })
+			return d.do(t, func() core.Op { return due.Resolve(d.successor(e, id)...) })
 		}
 	}
 }
@@ -96,14 +96,11 @@ func (d *dailyGC) object(id uint64) string {
 }
 
 // successor returns the marker that follows M, if any.
-func (d *dailyGC) successor(now core.Ms, e *core.Env, id uint64) []core.Write {
-	switch {
-	case d.unreadable:
-		return []core.Write{plan.ArmDailyGC(&e.Dials, id, now)}
-	case d.dead > 0:
-		object := d.object(id)
-		marker := format.ReapMarker{Class: d.entry.Class, Footer: d.entry.Footer, Trimmed: true, Dead: d.dead}
-		return []core.Write{core.If(d.ref), core.Put(keys.DueGC(keys.ShardOfObject(object, e.Dials.Shards), d.dead, object), marker.Encode())}
+func (d *dailyGC) successor(e *core.Env, id uint64) []core.Write {
+	if d.dead == 0 && !d.unreadable {
+		return nil
 	}
-	return nil
+	object := d.object(id)
+	marker := format.ReapMarker{Class: d.entry.Class, Footer: d.entry.Footer, Trimmed: true, Dead: d.dead}
+	return []core.Write{core.If(d.ref), core.Put(keys.DueGC(keys.ShardOfObject(object, e.Dials.Shards), d.dead, object), marker.Encode())}
 }

@@ -27,13 +27,17 @@ func Needs(backups []keys.Backup, key string) bool {
 // backupWalk goes through the backups that a restore may begin from, and through the change log from the older
 // one until the walk began. It saves no position, since all of these are replaced within minutes.
 type backupWalk struct {
-	step     backupStep
-	calls    fanout.Calls
-	list     backup.List
-	manifest backup.Read
-	unread   []keys.Backup // immutable
-	after    string        // the last object of the log that was listed
-	end      string        // of the log that is checked
+	step   backupStep
+	calls  fanout.Calls
+	list   backup.List
+	read   backup.Read
+	oldest keys.Backup
+	unread []keys.Backup // immutable
+	after  string        // the last object of the log that was listed
+	end    string        // of the log that is checked
+	page   batch         // of the log, whose names are read
+	named  int           // objects of page whose names are in links
+	links  []backup.Link // immutable
 }
 
 type backupStep uint8
@@ -43,6 +47,7 @@ const (
 	backupsList
 	backupsReadManifest
 	backupsListLog
+	backupsReadNames
 )
 
 func (w *backupWalk) next(t core.Turn, e *core.Env) (*batch, core.Verdict) {
@@ -67,11 +72,11 @@ func (w *backupWalk) next(t core.Turn, e *core.Env) (*batch, core.Verdict) {
 			case len(backups) == 0: // nova status says so.
 				return &batch{last: true}, core.Done
 			}
-			oldest := backups[len(backups)-1]
-			w.unread, w.after, w.step = backups, keys.LogEnd(oldest.Generation, oldest.Rev), backupsReadManifest
+			w.oldest = backups[len(backups)-1]
+			w.unread, w.after, w.step = backups, keys.LogEnd(w.oldest.Generation, w.oldest.Rev), backupsReadManifest
 		case backupsReadManifest:
 			b := w.unread[0]
-			manifest, v := w.manifest.Manifest(t, stores, b)
+			manifest, v := w.read.Manifest(t, stores, b)
 			if v == core.Working {
 				return nil, v
 			}
@@ -99,7 +104,19 @@ func (w *backupWalk) next(t core.Turn, e *core.Env) (*batch, core.Verdict) {
 			case !slices.ContainsFunc(pages, func(r core.Reply) bool { return r.Outcome == core.OK }):
 				return nil, core.Again
 			}
-			return w.takeLog(pages, stores), core.Done
+			w.page, w.named, w.links, w.step = *w.takeLog(pages, stores), 0, nil, backupsReadNames
+		case backupsReadNames:
+			if w.named == len(w.page.suspects) {
+				w.step = backupsListLog
+				return w.withHoles(stores), core.Done
+			}
+			key := w.page.suspects[w.named].key
+			log, v := w.read.Log(t, stores, key) // One that cannot be read has no names, and its own check reports it.
+			if v == core.Working {
+				return nil, v
+			}
+			w.links, w.named = slices.Concat(w.links, backup.LinksIn(key, &log, w.oldest)), w.named+1
+			return nil, core.Done
 		}
 	}
 }
@@ -123,4 +140,16 @@ func (w *backupWalk) takeLog(pages []core.Reply, stores []core.Store) *batch {
 		}
 	}
 	return found
+}
+
+// withHoles returns the page of the log, and suspects also the objects that it names but lacks.
+func (w *backupWalk) withHoles(stores []core.Store) *batch {
+	found, listed := w.page, make([]string, len(w.page.suspects))
+	for i := range listed {
+		listed[i] = found.suspects[i].key
+	}
+	for _, key := range backup.Unlisted(listed, w.links) {
+		found.suspects = append(slices.Clip(found.suspects), object{key: key, stores: stores})
+	}
+	return &found
 }

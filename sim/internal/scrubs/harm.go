@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/sim/checks"
@@ -205,6 +206,9 @@ func (all *Scrubs) harmBackup() *harm {
 	h := &harm{kind: pick(all, []harmKind{halved, flipped}), key: newest[0].Part(0), stores: []core.Store{home.Name}, part: keys.ScrubBackups}
 	log := all.keysUnder(home, keys.LogsPrefix)
 	if n := len(log); n > 0 && all.oneIn(2) {
+		if hole := all.makeHole(home.Lookup(log[n-1]), newest[0]); hole != nil {
+			return hole
+		}
 		h.key = log[n-1]
 	}
 	generation, stamp, notLog := keys.ParseLog(h.key)
@@ -215,6 +219,28 @@ func (all *Scrubs) harmBackup() *harm {
 	}
 	h.matters = func() bool { return slices.Contains(all.newestBackups(), newest[0]) }
 	return h.apply(o, format.Chunk{})
+}
+
+// makeHole may lose an object of the change log that a later one names.
+func (all *Scrubs) makeHole(later *world.Object, since keys.Backup) *harm {
+	text, err := format.Unseal(later.Key, later.Tail(later.Size()))
+	object, _ := format.DecodeLogObject(text) // It names nothing if it does not decode.
+	links := backup.LinksIn(later.Key, &object, since)
+	_, stamp, _ := keys.ParseLog(later.Key)
+	if err != nil || links == nil || stamp > all.sim.World.Meta.Rev() || since.Generation != all.auditors[0].env.Generation || all.oneIn(2) {
+		return nil
+	}
+	h := &harm{kind: lost, key: pick(all, links).To.Key, stores: all.sim.Stores.ByClass[core.Standard], part: keys.ScrubBackups}
+	h.matters = func() bool {
+		var listed []string
+		for _, store := range h.stores {
+			listed = append(listed, all.keysUnder(all.sim.World.Bucket(store), keys.LogsPrefix)...)
+		}
+		listed = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(listed))), func(key string) bool { return key == h.key })
+		isNamed := slices.Contains(listed, later.Key) && !all.hasHarmed(later.Key) && slices.Contains(backup.Unlisted(listed, links), h.key)
+		return isNamed && slices.Contains(all.newestBackups(), since)
+	}
+	return h
 }
 
 // newestBackups returns the two backups that a restore would choose from, the newest first.

@@ -180,7 +180,9 @@ func (w *twins) judgeLoser() {
 	w.swap()
 	var history backup.History
 	for i := range w.home().Len() {
-		if key := w.home().Object(i).Key; history.Void(key) != (earlier.Lookup(key) == nil) {
+		key := w.home().Object(i).Key
+		isVoid := history.Void(key)
+		if !keys.IsTermLog(key) && isVoid != (earlier.Lookup(key) == nil) { // The empty object of a term may land after the next term's.
 			w.wrong("a restore would be wrong about whose change is in " + key)
 		}
 	}
