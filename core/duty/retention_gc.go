@@ -5,6 +5,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/core/protocol"
 )
 
 // dailyGC is the retention duty's work for a marker M of plan.ArmDailyGC. A trim leaves dead chunks in at most one
@@ -15,12 +16,12 @@ import (
 //     damaged, the GC rewrite finds out whether that concerns live records.
 type dailyGC struct {
 	task
-	step       dailyStep
-	stream     row[format.Stream]
-	ref        core.Version // the stream's first
-	entry      format.Entry // the first of ref
-	dead       int64        // bytes in the entry's object
-	unreadable bool         // its footer is
+	step     dailyStep
+	stream   row[format.Stream]
+	ref      core.Version // the stream's first
+	entry    format.Entry // the first of ref
+	dead     int64        // bytes in the entry's object
+	badReads uint8        // of its footer, in a row
 }
 
 type dailyStep uint8
@@ -62,16 +63,16 @@ func (d *dailyGC) run(t core.Turn, e *core.Env, due *Due, id uint64) core.Verdic
 			if !answered {
 				return core.Working
 			}
-			switch reply.Outcome {
-			case core.OK:
-				footer, err := format.DecodeFooter(reply.Val)
-				d.dead, d.unreadable = plan.DeadBytes(footer, &d.entry), err != nil
-			case core.Absent, core.Damaged, core.OutOfRange:
-				d.unreadable = true
-			default:
+			if reply.Outcome != core.OK && reply.Outcome != core.Absent && !protocol.IsBad(reply.Outcome) {
 				return core.Again
 			}
-			d.step = dailyResolve
+			if footer, err := format.DecodeFooter(reply.Val); reply.Outcome == core.OK && err == nil {
+				d.dead, d.step = plan.DeadBytes(footer, &d.entry), dailyResolve
+				continue
+			}
+			if d.badReads++; d.badReads == core.DamagedReads {
+				d.step = dailyResolve
+			}
 		case dailyResolve:
 			return d.do(t, func() core.Op { return due.Resolve(d.successor(e, id)...) })
 		}
@@ -97,7 +98,7 @@ func (d *dailyGC) object(id uint64) string {
 
 // successor returns the marker that follows M, if any.
 func (d *dailyGC) successor(e *core.Env, id uint64) []core.Write {
-	if d.dead == 0 && !d.unreadable {
+	if d.dead == 0 && d.badReads < core.DamagedReads {
 		return nil
 	}
 	object := d.object(id)

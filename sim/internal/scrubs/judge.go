@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"nova/core"
+	"nova/core/backup"
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
@@ -51,7 +52,9 @@ func (all *Scrubs) isOnlyInRetiredStores(key string) bool {
 	has := func(retired bool) bool {
 		return slices.ContainsFunc(all.sim.World.Buckets(), func(b *world.Bucket) bool { return b.Retired == retired && b.Lookup(key) != nil })
 	}
-	return has(true) && !has(false)
+	isNeededLog := slices.ContainsFunc(all.newestBackups(), func(b keys.Backup) bool { return backup.IsLogAfter(key, b) })
+	hasRetired := slices.ContainsFunc(all.sim.World.Buckets(), func(b *world.Bucket) bool { return b.Retired })
+	return (has(true) || (isNeededLog && hasRetired)) && !has(false) // A retired store may have been emptied.
 }
 
 // judgePass holds that a pass that has ended has reported each object that was harmed before it began.
