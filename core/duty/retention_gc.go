@@ -5,7 +5,6 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/plan"
-	"nova/core/protocol"
 )
 
 // dailyGC is the retention duty's work for a marker M of plan.ArmDailyGC. A trim leaves dead chunks in at most one
@@ -13,15 +12,16 @@ import (
 //
 //   - dailyReadStream, dailyReadRef, dailyReadFooter only read, so a crash leaves M.
 //   - dailyResolve: { M@, ref@ ; −M, +due/gc }, or { M@ ; −M } if no chunk is dead. If the footer is missing or
-//     damaged, the GC rewrite finds out whether that concerns live records.
+//     damaged, the marker of a trim follows. That drops the entry if the watermark has passed it, and otherwise
+//     brings M back a day later, because the object may be back by then.
 type dailyGC struct {
 	task
-	step     dailyStep
-	stream   row[format.Stream]
-	ref      core.Version // the stream's first
-	entry    format.Entry // the first of ref
-	dead     int64        // bytes in the entry's object
-	badReads uint8        // of its footer, in a row
+	step       dailyStep
+	stream     row[format.Stream]
+	ref        core.Version // the stream's first
+	entry      format.Entry // the first of ref
+	dead       int64        // bytes in the entry's object
+	unreadable bool         // its footer is
 }
 
 type dailyStep uint8
@@ -63,18 +63,18 @@ func (d *dailyGC) run(t core.Turn, e *core.Env, due *Due, id uint64) core.Verdic
 			if !answered {
 				return core.Working
 			}
-			if reply.Outcome != core.OK && reply.Outcome != core.Absent && !protocol.IsBad(reply.Outcome) {
+			switch reply.Outcome {
+			case core.OK:
+				footer, err := format.DecodeFooter(reply.Val)
+				d.dead, d.unreadable = plan.DeadBytes(footer, &d.entry), err != nil
+			case core.Absent, core.Damaged, core.OutOfRange:
+				d.unreadable = true
+			default:
 				return core.Again
 			}
-			if footer, err := format.DecodeFooter(reply.Val); reply.Outcome == core.OK && err == nil {
-				d.dead, d.step = plan.DeadBytes(footer, &d.entry), dailyResolve
-				continue
-			}
-			if d.badReads++; d.badReads == core.DamagedReads {
-				d.step = dailyResolve
-			}
+			d.step = dailyResolve
 		case dailyResolve:
-			return d.do(t, func() core.Op { return due.Resolve(d.successor(e, id)...) })
+			return d.do(t, func() core.Op { return due.Resolve(d.successor(t.Now, e, id)...) })
 		}
 	}
 }
@@ -97,11 +97,14 @@ func (d *dailyGC) object(id uint64) string {
 }
 
 // successor returns the marker that follows M, if any.
-func (d *dailyGC) successor(e *core.Env, id uint64) []core.Write {
-	if d.dead == 0 && d.badReads < core.DamagedReads {
-		return nil
+func (d *dailyGC) successor(now core.Ms, e *core.Env, id uint64) []core.Write {
+	switch {
+	case d.unreadable:
+		return []core.Write{plan.ArmTrim(&e.Dials, id, now)}
+	case d.dead > 0:
+		object := d.object(id)
+		marker := format.ReapMarker{Class: d.entry.Class, Footer: d.entry.Footer, Trimmed: true, Dead: d.dead}
+		return []core.Write{core.If(d.ref), core.Put(keys.DueGC(keys.ShardOfObject(object, e.Dials.Shards), d.dead, object), marker.Encode())}
 	}
-	object := d.object(id)
-	marker := format.ReapMarker{Class: d.entry.Class, Footer: d.entry.Footer, Trimmed: true, Dead: d.dead}
-	return []core.Write{core.If(d.ref), core.Put(keys.DueGC(keys.ShardOfObject(object, e.Dials.Shards), d.dead, object), marker.Encode())}
+	return nil
 }

@@ -120,7 +120,7 @@ type searchStep uint8
 const (
 	searchReadRevision searchStep = iota
 	searchReadRows
-	searchStat
+	searchFindObjects
 )
 
 // run judges some objects, whose keys ascend. The search is ready for another run when it has ended.
@@ -148,7 +148,7 @@ func (s *watcherSearch) search(t core.Turn, e *core.Env, objects []string) (unwa
 			s.watched.Make(len(objects))
 		case searchReadRows:
 			if len(s.ranges) == 0 || !slices.Contains(s.watched.All(), false) {
-				s.step = searchStat
+				s.step = searchFindObjects
 				continue
 			}
 			r, limit := s.ranges[0], e.Dials.Limit(refsPage)
@@ -164,16 +164,16 @@ func (s *watcherSearch) search(t core.Turn, e *core.Env, objects []string) (unwa
 				return nil, v
 			}
 			s.takePage(page, objects)
-		case searchStat:
+		case searchFindObjects: // By listings, so that an object that cannot be read does not hold up the pass.
 			var left []string
 			for i, watched := range s.watched.All() {
 				if !watched {
 					left = append(left, objects[i])
 				}
 			}
-			replies, v := s.calls.All(t, len(left), func(i int) core.Op { return core.Stat(inHome(e, left[i])) })
+			replies, v := s.calls.All(t, len(left), func(i int) core.Op { return core.List(e.Stores.Home(core.Standard), left[i], "", 1) })
 			for i := range replies {
-				if v == core.Done && replies[i].Outcome == core.OK {
+				if v == core.Done && len(replies[i].Items) > 0 && replies[i].Items[0].Key == left[i] {
 					unwatched = append(unwatched, left[i])
 				}
 			}

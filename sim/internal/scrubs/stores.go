@@ -99,13 +99,15 @@ func (all *Scrubs) readStore(op *core.Op) core.Reply {
 		all.requestFailed(op)
 		return core.Reply{Outcome: core.Unknown}
 	case op.Kind == core.KList:
+		if b.Lookup(op.Key) != nil && all.judge.MayLeak(law.Breach{Key: string(b.Name) + ":" + op.Key}) {
+			all.justified[op.Key] = true
+		}
 		return all.list(b, op)
 	}
 	if h := all.harmOf(op.Obj()); h != nil && h.kind == unreadable {
 		return core.Reply{Outcome: core.Unknown}
 	}
-	name := string(b.Name) + ":" + op.Key
-	if b.IsHarmed(op.Key) || (op.Kind == core.KStat && all.judge.MayLeak(law.Breach{Key: name})) {
+	if b.IsHarmed(op.Key) {
 		all.justified[op.Key] = true
 	}
 	o := all.served(b, op.Key)
