@@ -39,6 +39,10 @@ type sentRequest struct {
 }
 
 // isAllowedToRemain reports whether a row or an object may be left at the end.
+// The rows about a source stay as long as the marker that leads to its deletion.
 func (w *SmallWorld) isAllowedToRemain(key string) bool {
+	if kind, _, _ := strings.Cut(key, "/"); kind == "source" || kind == "unchecked" || kind == "checked" {
+		return slices.Contains(w.mayRemain, trimMarkers) || slices.Contains(w.mayRemain, reapMarkers)
+	}
 	return slices.ContainsFunc(w.mayRemain, func(p string) bool { return strings.HasPrefix(key, p) })
 }

@@ -94,6 +94,9 @@ func (all *Scrubs) readStore(op *core.Op) core.Reply {
 	b := all.sim.World.Bucket(op.Store)
 	switch {
 	case b.Retired:
+		if op.Kind == core.KReadTail && strings.HasPrefix(op.Key, keys.SlotsPrefix) { // The check did not know that this replica was given up.
+			all.justified[op.Key] = true
+		}
 		return core.RetiredReply(op)
 	case b.Name == all.outage.store && all.now < all.outage.until:
 		all.requestFailed(op)
