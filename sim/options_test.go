@@ -15,6 +15,7 @@ import (
 func hasEveryExtension(d core.Dials) bool {
 	spec := core.SpecDials()
 	spec.StagedBytes = 1 // An auditor sets it by its cache.
+	d.ScrubEvery = 1     // The scrub beside a run sets it for its own auditors.
 	production := reflect.ValueOf(spec.InProduction())
 	for field, value := range reflect.ValueOf(d).Fields() {
 		if value.IsZero() != production.FieldByIndex(field.Index).IsZero() {

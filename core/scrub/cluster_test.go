@@ -176,6 +176,9 @@ func (c *cluster) scanRefs(op *core.Op) (page core.Reply) {
 func (c *cluster) answerStore(op *core.Op) core.Reply {
 	if op.Kind == core.KList {
 		c.lists += 1 + int(op.Num)/1000 // A store's adapter asks for one key more, and S3 lists 1,000 at most.
+		if i, exists := c.find(op.Key); exists {
+			return core.Reply{Items: c.objects[i : i+1]}
+		}
 		if op.Key != "data/" {
 			return core.Reply{}
 		}

@@ -1,6 +1,8 @@
 package explore
 
 import (
+	"slices"
+
 	"nova/core/duty"
 	"nova/core/format"
 	"nova/core/keys"
@@ -36,7 +38,7 @@ func mergeLast() *SmallWorld {
 	last := b.putSettledObject(1, 1, 1)
 	b.putRow(keys.DueGC(0, recordSize, objectKey(1, &last)), format.ReapMarker{Footer: last.Footer, Dead: recordSize}.Encode())
 	b.putRipeSlot()
-	return b.finish(FaultBudget{}, mergeLeaves...)
+	return b.finish(FaultBudget{}, slices.Concat(mergeLeaves, []string{"due/retention/"})...) // No auditor runs the daily GC.
 }
 
 // putRipeSlot gives stream 1 a record whose rewrite is due as the model begins. Every output takes one request.
