@@ -83,8 +83,8 @@ func (w *catalogWalk) next(t core.Turn, e *core.Env, position string) (*batch, c
 // readPage returns the objects with live records that the next refs name. It passes over rows that do not
 // decode, which nova verify reports.
 func (w *catalogWalk) readPage(t core.Turn, e *core.Env, position string) ([]placed, core.Verdict) {
-	first, end := keys.RefsRange()
-	from := max(first, position, w.from)
+	_, end := keys.RefsRange()
+	from := max(keys.Ref(0, 0), position, w.from)
 	for {
 		switch core.AtStep(&t, w.step) {
 		case catalogReadRefs:

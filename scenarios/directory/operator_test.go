@@ -152,7 +152,7 @@ func (o *operating) setEverything() map[string]func() bool {
 	o.does("", "bucket retire nova-express --force --accept-loss")
 	o.does("", "node decommission --wait --star "+star)
 
-	for _, file := range o.stores.Objects("data/*/*/*/*") {
+	for _, file := range slices.Concat(o.stores.Objects("chain/*-standard/*/*"), o.stores.Objects("data/*/*/*/*")) { // Otherwise an auditor would rebuild it.
 		must(t, os.Remove(file))
 	}
 	await(t, "the loss is found", func() bool {

@@ -37,7 +37,7 @@ func commandsOf(t *testing.T, file, heading string, count int) (lines []string) 
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	for _, found := range regexp.MustCompile("(?:bin/|`)nova ([^`#\n]* --[^`#\n]*)").FindAllStringSubmatch(section, -1) {
+	for _, found := range regexp.MustCompile("(?:bin/|`|```shell\n)nova ([^`#\n]* --[^`#\n]*)").FindAllStringSubmatch(section, -1) {
 		lines = append(lines, found[1])
 	}
 	if len(lines) != count {

@@ -50,6 +50,7 @@ type sentBatch struct {
 	ackedAt  time.Time // or zero
 	places   []place
 	epochOf  uint64 // the stream whose epoch it names, if it names one
+	ofClient bool   // the Go client sends it, with a tag of its own choice
 }
 
 // fate is what the sender of a batch was told.

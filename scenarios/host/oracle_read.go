@@ -82,7 +82,7 @@ func (d *reading) judgeTags(ref *reference) error {
 		if isKnown && (n == 0 || ref.sources[n-1] != ref.sources[n]) {
 			want = ref.sources[n].Tag
 		}
-		if tag != want {
+		if tag != want && (!isKnown || !ref.sources[n].ofClient) {
 			return fmt.Errorf("record %d has the tag %d instead of %d", n, tag, want)
 		}
 	}

@@ -46,7 +46,7 @@ func (u *user) useGoClient([]*topic) {
 	follower.Go(func() { u.r.followByClient(ctx, stream, id, records) })
 	w, sent, began := stream.Writer(ctx), []*sentBatch{}, time.Now()
 	for ; len(sent) < records && err == nil; u.pause(150 * time.Millisecond) {
-		sent = append(sent, u.plainBatch(1, 50))
+		sent = append(sent, u.clientsBatch())
 		err = w.Add(sent[len(sent)-1].Records[0])
 	}
 	err = w.Close()
@@ -61,7 +61,7 @@ func (u *user) useGoClient([]*topic) {
 		}
 	}
 	for next := done.Records; err == nil && next < records+8; next++ {
-		b := u.plainBatch(1, 50)
+		b := u.clientsBatch()
 		if _, err = stream.Append(ctx, client.Batch{Records: b.Records, Match: pick(u.rng, nil, &next)}); err == nil {
 			u.r.acknowledgedAt(b, id, next)
 		}
@@ -71,6 +71,12 @@ func (u *user) useGoClient([]*topic) {
 		cancel()
 	}
 	follower.Wait()
+}
+
+func (u *user) clientsBatch() *sentBatch {
+	b := u.plainBatch(1, 50)
+	u.r.s.locked(func() { b.ofClient = true })
+	return b
 }
 
 func (r *run) followByClient(ctx context.Context, stream *client.Stream, id, count uint64) {
