@@ -38,7 +38,7 @@ func TestADirectoryNoticesAWrongClockAndAMisplacedBackup(t *testing.T) {
 		offset, err := strconv.ParseInt(fields[2], 10, 64)
 		must(t, err)
 		fields[2] = fmt.Sprint(offset - lead.Milliseconds())
-		must(t, os.WriteFile(clock, []byte(strings.Join(fields, " ")), 0o600))
+		must(t, os.WriteFile(clock, []byte(strings.Join(fields[:6], " ")), 0o600)) // That form has no checksum.
 		r.start(server)
 		r.run(true, "record 0", "stream", "read", "s", "--server", server.URL)
 		r.awaitStatus("outer/data", "remove "+clock)

@@ -214,7 +214,7 @@ func (u *user) useOtherKeys([]*topic) {
 		call[nothing](u, q, `{"records":[{}]}`, nil).expectRefusal(s2.CodeBadHeader)
 	}
 	u.append(t)
-	if plain := (&topic{basin: t.basin, name: "plain"}); errRemoval == nil && u.createTopic(plain, settings{}) {
+	if plain := (&topic{basin: t.basin, name: "plain"}); errRemoval == nil && u.createStream(plain.basin, plain.name, settings{}) == nil { // No later user may append to it.
 		q := u.appendTo(plain, s2.EncryptionKeyHeader, usersKey.Base64(), "Content-Type", pick(u.rng, s2.JSON, s2.Text).ContentType())
 		call[nothing](u, q, `{"records":[{}]}`, nil).expectRefusal(s2.CodeBadHeader)
 	}
