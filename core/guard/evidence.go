@@ -97,10 +97,12 @@ func (e *evidence) isBackedUp(rev int64) bool { return !e.env.Dials.KeepsBackups
 func (e *evidence) learn(s *sent, r *core.Reply) {
 	op, ok := &s.Op, r.Outcome == core.OK
 	e.noteReplied(s)
-	if op.Kind == core.KFetch {
+	switch op.Kind {
+	case core.KFetch:
 		e.sources.learnCheck(op, r)
-	} else if op.Kind == core.KReadRange || op.Kind == core.KReadTail {
+	case core.KReadRange, core.KReadTail:
 		e.sources.learnFooter(op, r)
+	default:
 	}
 	switch {
 	case op.Kind == core.KGet && (ok || r.Outcome == core.Absent):

@@ -121,7 +121,7 @@ func (x *search) readPage(ctx context.Context, to uint64) error {
 	page, err := s2.DecodeReadBatch(body)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w: %v", errCutOff, err) // Its code would end the attempts.
+		return fmt.Errorf("%w: %s", errCutOff, err.Error()) // Its code would end the attempts.
 	case len(page.Records) > 0:
 		x.take(&page)
 	case page.Tail != nil && page.Tail.SeqNum > x.next:

@@ -80,7 +80,8 @@ func (m *machine) tellJudges(path, bytes string, exists bool) {
 	}
 	object, at := core.Obj{Store: dir.Name}, world.When{Admitted: now()}
 	inCluster, own := memstores.OwnKey(key)
-	if object.Key = key; own {
+	object.Key = key
+	if own {
 		object.Key = inCluster
 	}
 	op := core.Delete(object)

@@ -17,13 +17,13 @@ type heldSync struct {
 	result chan error
 }
 
-// beforeCall fails a read of a table during that fault. It lets a sync take some time, or hands it to a fault.
+// beforeCall fails half of the reads of tables during that fault. It lets a sync take some time, or hands it to a fault.
 func (f *openFiles) beforeCall(kind memfs.Call, path string) error {
 	if !f.inUse.Load() || f.life.Err() != nil {
 		return nil
 	}
 	isTable := strings.HasSuffix(path, ".sst")
-	if kind == memfs.Read && isTable && f.net.meets(readFailed, nil, "") {
+	if kind == memfs.Read && isTable && f.net.meets(readFailed, nil, "") && f.net.between(0, 1) == 0 {
 		f.s.locked(f.doubtPending)
 		return syscall.EIO
 	}
@@ -54,7 +54,7 @@ func (m *machine) injectFault(draw *rand.Rand) {
 	case diskFull:
 		m.fill(draw)
 	case readFailed:
-		long := m.net.between(10*time.Millisecond, 300*time.Millisecond)
+		long := m.net.between(100*time.Millisecond, time.Second)
 		m.net.noteForAll(f, "", long)
 		m.net.begin(f, long)
 	case syncFailed:

@@ -87,7 +87,8 @@ func (f *openFiles) doubtPending() {
 func (f *openFiles) judgeAnswered() {
 	for f.life.Err() == nil && len(f.pending) > 0 && f.pending[0].answered {
 		t := f.pending[0]
-		if f.pending = f.pending[1:]; t.err == nil {
+		f.pending = f.pending[1:]
+		if t.err == nil {
 			if want := f.applyToModel(t); want.Outcome != t.reply.Outcome || want.Rev != t.reply.Rev {
 				f.s.say(fmt.Sprintf("%s: Pebble answers %v at revision %d, and the model %v at %d", t.op, t.reply.Outcome, t.reply.Rev, want.Outcome, want.Rev))
 			}

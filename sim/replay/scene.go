@@ -188,7 +188,7 @@ func (x *scene) pieceBody(p *core.Piece) world.Body {
 	}
 	if p.NoCRC { // without a checksum, each piece still needs bytes that differ from others
 		h := fnv.New32a()
-		fmt.Fprintf(h, "{%s %s} %d", p.From.Store, p.From.Key, p.Off)
+		_, _ = fmt.Fprintf(h, "{%s %s} %d", p.From.Store, p.From.Key, p.Off) // A hash never fails.
 		return world.Forge(p.Len, h.Sum32())
 	}
 	return world.Forge(p.Len, p.CRC)

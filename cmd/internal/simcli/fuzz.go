@@ -62,7 +62,8 @@ At the end it prints the command that repeats each failure, and exits with 1 if 
 				return err
 			}
 			if since != "" {
-				if o.Targets, err = fuzz.TargetsSince(ctx, ".", since); err != nil {
+				o.Targets, err = fuzz.TargetsSince(ctx, ".", since)
+				if err != nil {
 					return fmt.Errorf("--changed-since: %w", err)
 				}
 			}

@@ -25,14 +25,16 @@ type Change struct {
 // file in which a declaration lies do not count.
 func Compare(earlier, tree fs.FS) (change Change, err error) {
 	d := differences{changed: map[types.Object]bool{}, steps: map[string]bool{}}
-	if d.earlier, err = codeOf(earlier); err != nil {
+	d.earlier, err = codeOf(earlier)
+	if err != nil {
 		return change, err
 	}
 	now, err := codeOf(tree)
 	if err != nil || maps.Equal(now, d.earlier) {
 		return change, err
 	}
-	if d.text, err = check(tree); err != nil {
+	d.text, err = check(tree)
+	if err != nil {
 		return change, err
 	}
 	list, err := d.boundaries()

@@ -119,7 +119,8 @@ type file struct {
 
 func (f *file) Read(p []byte) (int, error) {
 	n, err := f.ReadAt(p, f.position)
-	if f.position += int64(n); n > 0 {
+	f.position += int64(n)
+	if n > 0 {
 		return n, nil
 	}
 	return 0, err

@@ -181,16 +181,22 @@ func (c *comparison) group(t *rapid.T) {
 	held := make(chan struct{})
 	c.held.Store(&held)
 	var requests sync.WaitGroup
+	release := sync.OnceFunc(func() {
+		c.held.Store(nil)
+		close(held)
+		requests.Wait()
+	})
+	defer release() // A draw may end the case.
 	wrong := make([]string, rapid.IntRange(3, 6).Draw(t, "requests"))
 	endsLeaseAt := rapid.IntRange(0, len(wrong)).Draw(t, "the place of a lease's end")
 	ending := c.db.newSession(leaseTTL, nil)
 	c.model.Meta.Grant("ending", 0)
 	for i := range wrong {
 		var send func() string
-		switch {
-		case i == 0:
+		switch i {
+		case 0:
 			send = c.expect("ending", ending, []core.Write{core.PutLeased("f", "")})
-		case i == endsLeaseAt:
+		case endsLeaseAt:
 			c.model.Revoke("ending")
 			send = func() string { return errorText(ending.Close(context.Background())) }
 		default:
@@ -199,9 +205,7 @@ func (c *comparison) group(t *rapid.T) {
 		requests.Go(func() { wrong[i] = send() })
 		synctest.Wait()
 	}
-	c.held.Store(nil)
-	close(held)
-	requests.Wait()
+	release()
 	if text := strings.Join(wrong, ""); text != "" {
 		t.Fatalf("%s", text)
 	}
@@ -360,7 +364,8 @@ func (c *comparison) compare(t *rapid.T) {
 			c.history = append(c.history, step{revision: change.Rev})
 		}
 		last := &c.history[len(c.history)-1]
-		if last.rows = append(last.rows, row); row.Key < "a/" {
+		last.rows = append(last.rows, row)
+		if row.Key < "a/" {
 			continue
 		}
 		if changed = append(changed, row); row.Rev != 0 && row.Key < "c" {
