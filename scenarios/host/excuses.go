@@ -143,7 +143,8 @@ func (x *exchange) mayFail(err error) bool {
 	case x.cutShort && s2.Undecided(err) && x.excused(cutLines, x.meetsStop):
 		return true
 	}
-	return !answered && x.excused(failedRequest, func(i *injection) bool { return i == x.left }) || x.user.r.net.explains(f)
+	hasLeft := !answered || !time.Now().Before(x.givesUp) // The answer to a cancellation can arrive in the same instant.
+	return (hasLeft && x.excused(failedRequest, func(i *injection) bool { return i == x.left })) || x.user.r.net.explains(f)
 }
 
 // meetsStop reports whether the request's own star has been stopping during it.

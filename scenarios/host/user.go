@@ -91,22 +91,23 @@ func (u *user) streamPath(name string) string { return "/streams/" + url.PathEsc
 type exchange struct {
 	window
 	meaning
-	edit   *edit
-	status int // 0: there is no answer
-	user   *user
-	to     *node
-	began  time.Time
-	left   *injection // by which its client leaves early; or nil
-	led    leadership // of its stream, when it began
-	what   string
-	err    error // the refusal, or why there is no answer
-	header http.Header
-	body   io.Reader // if err is nil
-	text   []byte    // the body, once call has read it
-	stream uint64    // by the answer's header; or 0
-	close  func()
-	noted  bool // the history has its answer
-	hasKey bool // the request has an encryption key
+	edit    *edit
+	status  int // 0: there is no answer
+	user    *user
+	to      *node
+	began   time.Time
+	left    *injection // by which its client leaves early; or nil
+	givesUp time.Time  // when its client cancels it
+	led     leadership // of its stream, when it began
+	what    string
+	err     error // the refusal, or why there is no answer
+	header  http.Header
+	body    io.Reader // if err is nil
+	text    []byte    // the body, once call has read it
+	stream  uint64    // by the answer's header; or 0
+	close   func()
+	noted   bool // the history has its answer
+	hasKey  bool // the request has an encryption key
 	// slowLines says that the body is lines with pauses, and cutShort that a stop may have cut them off.
 	slowLines, cutShort bool
 }
@@ -125,7 +126,7 @@ func (u *user) send(q request) *exchange {
 		within = time.Duration(1+u.rng.IntN(60)) * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), within)
-	x := &exchange{user: u, to: to, began: time.Now(), left: left, meaning: u.meaningOf(q), what: fmt.Sprintf("%s %s at star %s", q.method, q.path, to.name), close: cancel}
+	x := &exchange{user: u, to: to, began: time.Now(), left: left, givesUp: time.Now().Add(within), meaning: u.meaningOf(q), what: fmt.Sprintf("%s %s at star %s", q.method, q.path, to.name), close: cancel}
 	if body, ok := q.body.(io.Closer); ok { // net/http does not give up a request while it waits for its body.
 		context.AfterFunc(ctx, func() { _ = body.Close() })
 	}
