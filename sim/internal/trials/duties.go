@@ -77,7 +77,9 @@ func (t *trial) meet() {
 // may adopt the output of an attempt from before the harm, and the auditor may rebuild the object.
 func (t *trial) isReplaced(p *checks.Place) bool {
 	return slices.ContainsFunc(checks.PlacesOf(t.world, &t.env.Stores, t.stream), func(q checks.Place) bool {
-		return q.Key != p.Key && slices.Equal(keptRecords([]checks.Place{q}), keptRecords([]checks.Place{*p})) && t.damageOf(&q, "", false).Ranges == nil
+		has := keptRecords([]checks.Place{q})
+		lacks := slices.ContainsFunc(keptRecords([]checks.Place{*p}), func(r format.Records) bool { return !slices.Contains(has, r) })
+		return q.Key != p.Key && !lacks && t.damageOf(&q, "", false).Ranges == nil
 	})
 }
 
