@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -54,7 +56,7 @@ func (c *simulated) killWithUnabsorbed() []string {
 	return slots
 }
 
-// heldSlots is how many slots killDuringAbsorb leaves: a pipeline, so none proves another committed.
+// heldSlots is how many slots killDuringAbsorb leaves: a pipeline.
 const heldSlots = 4
 
 // killDuringAbsorb appends while the absorb cannot get beyond its batch marker, and kills the star. It
@@ -261,12 +263,38 @@ func TestADamagedSlotOfADeadStarCanBeGivenUp(t *testing.T) {
 	})
 }
 
+func TestAMissingSlotThatLaterOnesNameIsReported(t *testing.T) {
+	tier.Computing(t)
+	simulate(t, "", func(c *simulated) {
+		slot := c.killDuringAbsorb(false)[0]
+		c.remove(slot)
+		c.acceptRecordOne(slot)
+	})
+}
+
 func TestACutNamesTheIntactSlotsThatItDrops(t *testing.T) {
 	tier.Computing(t)
 	simulate(t, "", func(c *simulated) {
-		c.remove(c.killDuringAbsorb(false)[0])
+		c.addAbsorbed(1)
+		star, epoch, last, err := keys.ParseSlot(keyOf(slices.Max(c.objects(anySlot))))
+		c.must(err)
+		c.failOn(http.MethodPut, keys.Slot(star, epoch, last+1))
+		ctx, cancel := context.WithCancel(c.Context())
+		var appends sync.WaitGroup
+		for range heldSlots {
+			appends.Go(func() {
+				if _, err := c.stream("s").Append(ctx, client.Batch{Records: []client.Record{client.Text("behind a hole")}}); err == nil {
+					c.Error("an append was acknowledged before the first slot was written")
+				}
+			})
+			time.Sleep(100 * time.Millisecond)
+		}
+		c.star.kill()
+		cancel()
+		appends.Wait()
+		c.quirk.Store(nil)
 		c.star.start()
-		_, err := c.stream("s").Tail(c.Context())
+		_, err = c.stream("s").Tail(c.Context())
 		c.must(err)
 		for record := 2; record <= heldSlots; record++ {
 			if !strings.Contains(c.star.log.String(), fmt.Sprintf("records %d to %[1]d", record)) {

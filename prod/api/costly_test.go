@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"nova/internal/testkit/memory"
+	"nova/internal/testkit/tier"
 	"nova/prod/api"
 	"nova/prod/budget"
 	"nova/prod/s2"
@@ -135,6 +136,7 @@ func (f *meteredFront) crowd(pool *budget.Pool, left int64) {
 const perRequest = 64 << 10
 
 func TestAnAnswerTakesNoMoreThanItIsCharged(t *testing.T) { // alone: it counts the allocations of the process
+	tier.Long(t) // Under the race detector, which runs the quick tests, pools drop their buffers.
 	f := newMeteredFront(t)
 	for name, in := range costlyBatches(64 << 10) {
 		for _, stream := range []string{"plain", "encrypted"} {
@@ -175,6 +177,7 @@ func TestAReadWithoutMemoryAllocatesNothing(t *testing.T) { // alone, for the sa
 
 // The pool has room for three times each body, but not for its headers.
 func TestAnAppendWithoutMemoryDecodesNoHeaders(t *testing.T) { // alone, for the same reason
+	tier.Long(t)
 	const headers = 50_000
 	proto := costlyBatches(3*headers + 8)["empty headers"].EncodeProto()
 	line := `{"headers":[` + strings.Repeat(`["a",""],`, headers-1) + `["a",""]]}`

@@ -131,7 +131,7 @@ func TestRecordRealigns(t *testing.T) {
 // Spec I18.
 func TestRecordOfAnAim(t *testing.T) {
 	tier.Computing(t)
-	for _, at := range []string{"protocol.absorbWriteRows:txn=silent", "serve.replicaCreate:create=pause", "serve.lookReadStream:get=slow", "put-before-commit"} {
+	for _, at := range []string{"protocol.absorbWriteRows:txn=silent", "serve.replicaCreate:create=pause", "serve.trimReadStream:get=slow", "put-before-commit"} {
 		aim, err := faults.ParseAim(at)
 		if err != nil {
 			t.Fatal(err)
