@@ -9,6 +9,9 @@ import (
 	"io"
 	"unicode"
 
+	encoding "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"nova/internal/wholefile"
 )
 
@@ -124,16 +127,18 @@ func (r *Reader) line() (line []byte, _ error) {
 	}
 }
 
-// ReadFile returns a whole file without its byte order mark, and with LF for each line end.
+// ReadFile returns a whole file without its byte order mark, and with LF for each line end. It converts UTF-16 that
+// has such a mark, as Windows PowerShell writes it.
 func ReadFile(path string, kind wholefile.Kind) ([]byte, error) {
 	text, err := kind.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	if isUTF16(text) {
+	text, _, err = transform.Bytes(encoding.BOMOverride(transform.Nop), text)
+	if err != nil || isUTF16(text) {
 		return nil, fmt.Errorf("%s: %w", path, ErrUTF16)
 	}
-	return new(lineEnds).convert(bytes.TrimPrefix(text, []byte(BOM))), nil
+	return new(lineEnds).convert(text), nil
 }
 
 // lineEnds turns CRLF and CR into LF, without waiting for the byte after a CR.

@@ -3,10 +3,14 @@ package linefile
 import (
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"nova/internal/wholefile"
 )
 
 // However the bytes arrive, the lines and their numbers are those of a plain split.
@@ -54,6 +58,20 @@ func TestTheRestOfALongLineIsSkipped(t *testing.T) {
 					t.Fatalf("with %d bytes and %q, line %d is %.9q, %v; want line %d, %v", size, end, r.Number(), line, err, i+1, want)
 				}
 			}
+		}
+	}
+}
+
+func TestAFileIsTheSameHoweverItWasSaved(t *testing.T) {
+	for saved, want := range map[string]error{
+		"é\n": nil, BOM + "é\r\n": nil, "\xff\xfe\xe9\x00\r\x00\n\x00": nil, "\xfe\xff\x00\xe9\x00\n": nil, "\xe9\x00\n\x00": ErrUTF16,
+	} {
+		path := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(path, []byte(saved), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if text, err := ReadFile(path, wholefile.Secret); !errors.Is(err, want) || (err == nil && string(text) != "é\n") {
+			t.Errorf("%q is read as %q, %v; want %v", saved, text, err, want)
 		}
 	}
 }

@@ -74,7 +74,7 @@ var outsideProd = []layer{
 	{folder: "internal/testkit/pgtest", may: []string{"internal/child", "internal/testkit/ports"}, foreign: []string{"github.com/jackc/pgx"}},
 	{folder: "internal/s2name"},
 	{folder: "internal/human", foreign: []string{"github.com/dustin/go-humanize"}},
-	{folder: "internal/linefile", may: []string{"internal/wholefile"}},
+	{folder: "internal/linefile", may: []string{"internal/wholefile"}, foreign: []string{"golang.org/x/text"}},
 	{folder: "internal/wholefile"},
 	{folder: "internal/loadgen"},
 	{folder: "internal/testkit/machinetest", may: []string{"core", "core/format", "core/keys", "core/law", "internal/newcluster", "sim/world"}},
