@@ -57,13 +57,11 @@ func (p *PostgresFlags) observer() *PostgresFlags {
 
 // Progress is mirror.Source.Progress.
 func (c *ClusterFlags) Progress(ctx context.Context, of format.Cluster) (copies.Progress, error) {
-	meta := c.metastore()
-	if p, isPostgres := meta.(*PostgresFlags); isPostgres {
-		meta = p.observer()
-	}
+	reader := *c
+	reader.Postgres = *c.Postgres.observer()
 	connecting, cancel := context.WithTimeout(ctx, postgresStatusWithin)
 	defer cancel()
-	db, done, err := meta.Connect(connecting, slog.New(slog.DiscardHandler))
+	db, done, err := reader.metastore().Connect(connecting, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return copies.Progress{}, err
 	}
