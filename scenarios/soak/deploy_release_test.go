@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"nova/internal/testkit/novabin"
+	"nova/internal/testkit/poll"
 	"nova/internal/testkit/tier"
 	"nova/scenarios/internal/fleet"
 )
@@ -28,11 +30,25 @@ func (s *shipped) upgrades(commands []command, machines ...*fleet.Machine) {
 				stops = append(stops, s.start(m, c))
 			}
 		}
+		if isShared := len(machines) > 1; isShared && binary == s.nova {
+			s.upgradeSharedMetastore(machines[0], commands[0].env)
+		}
 		s.serves(machines...)
 		for _, stop := range stops {
 			stop()
 		}
 	}
+}
+
+// upgradeSharedMetastore takes the changelog's step. The command refuses until the registrations of the killed
+// processes have expired.
+func (s *shipped) upgradeSharedMetastore(m *fleet.Machine, env []string) {
+	poll.Within(10*time.Minute).Match(s.t, `^upgraded$`, func() string {
+		if out, err := m.Command(env, "upgrade").CombinedOutput(); err != nil {
+			return string(out)
+		}
+		return "upgraded"
+	})
 }
 
 // Release 0.13 shipped its units and manifests without TLS.

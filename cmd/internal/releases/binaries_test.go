@@ -67,6 +67,18 @@ func TestRelease013RefusesFormat4(t *testing.T) {
 	}
 }
 
+func TestACopyByRelease013IsRestored(t *testing.T) {
+	tier.Tools(t)
+	const original, copied = release12 + withoutBucket, release12 + "-copy" + withoutBucket
+	dir, m := unpack(t, original)
+	to := t.TempDir()
+	must(t, os.Link(filepath.Join(dir, tokensFile), filepath.Join(to, tokensFile)))
+	d := serverOf(t, original, dir)(novabin.Release(t, release12))
+	output(t, d.operate("backup", "copy", "--to", dataOf(copied, to)))
+	d.child.Kill()
+	restoreFixture(t, novabin.Current(t), copied, to, m)
+}
+
 // objectTimes returns when each object of a directory's cluster was written.
 func objectTimes(t *testing.T, dir string) map[string]time.Time {
 	times := map[string]time.Time{}

@@ -42,6 +42,9 @@ func TestToday(t *testing.T) {
 	for _, name := range append([]string{release2, backupCopy}, ofFormat3...) {
 		t.Run("restores "+name, func(t *testing.T) { t.Parallel(); testRestore(t, nova, name) })
 	}
+	for _, name := range []string{release12, release12 + withoutBucket} {
+		t.Run("restores an upgraded "+name, func(t *testing.T) { t.Parallel(); testRestoreAfterUpgrade(t, nova, name) })
+	}
 	t.Run("takes over "+release12, func(t *testing.T) { t.Parallel(); testTakeover(t, nova, release12) })
 	t.Run("continues "+backupCopy, func(t *testing.T) { t.Parallel(); testCopyContinues(t, nova) })
 	t.Run("recovers from "+withHold, func(t *testing.T) { t.Parallel(); testHold(t, nova) })
@@ -76,12 +79,7 @@ func testFixture(t *testing.T, nova novabin.Binary, name string, flags ...string
 		if _, err := d.open(s).Append(t.Context(), batch); !errors.As(err, new(*client.Fenced)) {
 			t.Errorf("%s takes a wrong fencing token: %v", s.Name, err)
 		}
-		batch.Token = &s.Fence
-		ack, err := d.open(s).Append(t.Context(), batch)
-		must(t, err)
-		if s.Records = append(s.Records, record{ack.Start.Timestamp, []byte("today")}); s.MaxAgeMs == 1000 {
-			s.First = s.end() // a second from now
-		}
+		d.appendToday(s)
 	}
 	if left := d.drain("denorm", "trimcheck", "reap", "gc", "orphan", "teardown"); left.Parked > 0 || left.Streams != int64(len(m.Streams)) {
 		t.Errorf("after the drain: %+v\n%s", left, output(t, d.operate("parked", "ls")))
@@ -97,6 +95,29 @@ func testFixture(t *testing.T, nova novabin.Binary, name string, flags ...string
 func testRestore(t *testing.T, nova novabin.Binary, name string) {
 	dir, m := unpack(t, name)
 	restoreFixture(t, nova, name, dir, m)
+}
+
+// testRestoreAfterUpgrade restores a cluster whose streams have records of both formats.
+func testRestoreAfterUpgrade(t *testing.T, nova novabin.Binary, name string) {
+	dir, m := unpack(t, name)
+	d := serverOf(t, name, dir)(nova, "--tokens", filepath.Join(dir, tokensFile))
+	d.token = m.Token
+	for _, s := range m.Streams {
+		d.appendToday(s)
+	}
+	d.child.Kill()
+	restoreFixture(t, nova, name, dir, m)
+}
+
+// appendToday appends a record to a stream of a fixture, and to its manifest.
+func (d *dev) appendToday(s *stream) {
+	batch := client.Batch{Records: []client.Record{client.Text("today")}, Match: client.At(s.end()), Token: &s.Fence}
+	ack, err := d.open(s).Append(d.t.Context(), batch)
+	must(d.t, err)
+	s.Records = append(s.Records, record{ack.Start.Timestamp, []byte("today")})
+	if s.MaxAgeMs == 1000 {
+		s.First = s.end() // a second from now
+	}
 }
 
 // testTakeover starts on an empty directory, as a new pod of deploy/kubernetes/serve-takeover.yaml does.
@@ -126,7 +147,7 @@ func restoreFixture(t *testing.T, nova novabin.Binary, name, dir string, m *mani
 	must(t, os.RemoveAll(filepath.Join(dataOf(name, dir), "etcd")))
 	must(t, os.RemoveAll(filepath.Join(dir, dumpFile)))
 	flags := []string{"--restore", "--tokens", filepath.Join(dir, tokensFile)}
-	if name == backupCopy {
+	if strings.HasSuffix(name, "-copy"+withoutBucket) {
 		flags = append(flags, "--issued-tokens=keep")
 	}
 	d := serverOf(t, name, dir)(nova, flags...)
