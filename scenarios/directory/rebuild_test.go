@@ -16,8 +16,9 @@ func TestAServerRebuildsAnObjectThatWasRemoved(t *testing.T) {
 	const records, settled = 100, "data/objects/local/*/data/*/*/*/*"
 	r := newRig(t)
 	server := r.start(r.server("data", localDials))
-	// The pause only keeps a slow test from coming too late for the slot.
-	r.run(true, "", "pause", "trimcheck", "--for=1h", "--reason=test", "--data", r.path("data"))
+	// The trim-check's pause only keeps a slow test from coming too late for the slot. Any pause stops the scrub, so
+	// that of the GC leaves it to the trim-check to find the loss.
+	r.run(true, "", "pause", "trimcheck", "gc", "--for=1h", "--reason=test", "--data", r.path("data"))
 	stream := r.client(server).Stream(client.DefaultBasin, "logs")
 	must(t, stream.Create(t.Context(), s2.StreamConfig{}))
 	var batch client.Batch
@@ -43,5 +44,6 @@ func TestAServerRebuildsAnObjectThatWasRemoved(t *testing.T) {
 	if read != records {
 		t.Errorf("it reads %d of %d records", read, records)
 	}
+	r.run(true, "", "resume", "gc", "--data", r.path("data"))
 	r.awaitHealthy("data", "HEALTHY")
 }
