@@ -95,7 +95,7 @@ type Dials struct {
 	ManySlots     int   `json:",omitzero"` // a rewrite that reads small chunks of this many slots first tries without their footers
 	KeepDropped   Ms    `json:",omitzero"` // intact slots above a cut stay this long after the chain was swept; hosts set it
 	KeptStreams   int   `json:",omitzero"` // a star drops no idle stream while it has no more than these
-	ErasureDelay  Ms    `json:",omitzero"` // --erasure-delay: how long a deletion may wait for a shared round of rewrites; zero: plan.BetweenRounds
+	ErasureDelay  Ms    `json:",omitzero"` // --erasure-delay: how long a deletion may wait for a shared round of rewrites; zero: the age cap
 	GCEvery       Ms    `json:",omitzero"` // a stream's trimmed chunks get a GC rewrite once in this time, however small they are
 	ScrubEvery    Ms    `json:",omitzero"` // how often each part of the scrub begins a pass; hosts set it
 	// A new dial goes last: journals hold the dials by position.

@@ -11,8 +11,6 @@ type Space struct {
 	Quota int64 // bytes at which the metastore refuses puts
 	// MostRows is three times the span rows that may wait in a metastore that runs inside a server; 0: any number.
 	MostRows int64
-	// SpanRows is about how many span rows such a metastore had at its last count; 0: few, or unknown.
-	SpanRows int64
 	// Heap is the live heap of that server, as a percentage of its limit; 0: unknown. No machine goes by it.
 	Heap int64
 }
@@ -36,7 +34,7 @@ func (s Space) Reaches(percent int64) bool { return s.Quota > 0 && s.InUse*100 >
 
 // fields lists the numbers in the order of their encoding.
 func (s *Space) fields() []*int64 {
-	return []*int64{&s.InUse, &s.Quota, &s.MostRows, &s.SpanRows, &s.Heap}
+	return []*int64{&s.InUse, &s.Quota, &s.MostRows, &s.Heap}
 }
 
 // Encode returns the answer to a Take from SpaceQueue. After the quota, it leaves out the last fields that are zero.

@@ -113,12 +113,12 @@ func (s *Sim) drawTheme() {
 	case BusyChains:
 		d.PollEvery = min(d.PollEvery, 300) // A teardown begins before a short delay is over.
 		d.ErasureDelay = [...]core.Ms{d.GateRetry, 2 * d.GateRetry, 3 * d.GateRetry, 0, longErasureDelay(d)}[s.choose("busy erasure delay", 5)]
-		if d.ErasureDelay == 0 { // The age cap ends the wait before the default delay does.
+		if d.ErasureDelay == 0 { // The age cap ends the wait before a teardown's longest sleep does.
 			d.AgeCap = d.Linger
 		}
 	case Backlogs:
 		d.SettleBatch, d.ScanPage, d.SizeTrigger, d.SpreadSlots = 1, 1, 64, 24
-		d.AgeCap, d.StagedBytes = [core.Classes]core.Ms{12_000, 12_000}, 1<<20 // Only kept bytes cause a round.
+		d.AgeCap, d.StagedBytes = [core.Classes]core.Ms{12_000, 12_000}, 1<<20 // Only the number of slots causes a round.
 		if s.choose("small cache", 2) == 0 {
 			d.SettleBatch, d.ScanPage, d.SizeTrigger = 2, 2, 300
 			d.AgeCap, d.StagedBytes = [core.Classes]core.Ms{3000, 2000}, 4000

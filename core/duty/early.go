@@ -10,11 +10,11 @@ import (
 )
 
 // earlyRewrite bounds the span rows and the slots of a cluster: it sums the batch markers that wait for
-// their age cap, and ripens those of the chains that plan.ChooseEarly names. The settle rewrite does
+// their age cap, and ripens those of the chains that plan.ChooseRounds names. The settle rewrite does
 // the rest. Ripening is always safe, so a failed effect is left to the next survey.
 //
 // The auditor that holds shard 0 surveys for all. Once the metastore is half full every auditor
-// does, since that one may be of a release that has no survey.
+// does, so that the room does not depend on one process.
 type earlyRewrite struct {
 	task
 	step  earlyStep
@@ -25,16 +25,10 @@ type earlyRewrite struct {
 	leastUsed int64 // since the last survey
 	budget    int64 // of the last survey
 
-	leastSinceRound int64 // of the metastore's use, since chains were last ripened
-
-	failed failedSamples
-
 	from     string                     // where the next page of markers begins
 	chain    uint64                     // epoch of the last backlog
 	backlogs core.Results[plan.Backlog] // in the order of the markers
-	complete int                        // backlogs that need no checkpoint and no footer any more
-	sample   footerSample               // of the next backlog
-	sampled  bool                       // that one needs no footer any more
+	complete int                        // backlogs that need no head any more
 	chosen   []plan.Backlog             // left to ripen, from the first; immutable
 	cause    plan.Cause                 // of the first one's round, until that is noted
 	page     []core.Row                 // markers being ripened; immutable
@@ -90,7 +84,7 @@ func (d *earlyRewrite) Step(t core.Turn, e *core.Env) {
 				d.step = d.sum(t.Now, e, page)
 			}
 		case earlyReadCheckpoints:
-			if !d.readCheckpoints(t, e) {
+			if !d.readCheckpoints(t) {
 				return
 			}
 			d.step = d.choose(e)
@@ -110,7 +104,7 @@ func (d *earlyRewrite) Step(t core.Turn, e *core.Env) {
 			return
 		}
 		if v != core.Done {
-			*d = earlyRewrite{failed: d.failed}
+			*d = earlyRewrite{}
 		}
 	}
 }
@@ -122,7 +116,6 @@ func (d *earlyRewrite) takeSpace(now core.Ms, e *core.Env, reply *core.Reply) ea
 		return earlyWait
 	}
 	d.space, d.leastUsed = space, min(d.leastUsed, space.InUse)
-	d.leastSinceRound = min(d.leastSinceRound, space.InUse)
 	clockWentBack := d.surveyAt > now+e.Dials.Linger[core.Standard]
 	grown := space.InUse-d.leastUsed >= space.Quota/surveysPerQuota
 	if now >= d.surveyAt || clockWentBack || grown || plan.SpanBudget(space) < d.budget {
@@ -143,14 +136,14 @@ func (d *earlyRewrite) beginSurvey(now core.Ms, e *core.Env, auditors []core.Row
 // sum adds a page of markers to the backlogs. Each page postpones the next survey: a quiet
 // cluster has the markers of a whole day.
 func (d *earlyRewrite) sum(now core.Ms, e *core.Env, page *core.Reply) earlyStep {
-	d.postpone(now, e, 1)
+	d.surveyAt = min(d.surveyAt+e.Dials.PollEvery, now+e.Dials.Linger[core.Standard])
 	for _, row := range page.Rows {
 		key, marker, waits := waitingBatch(now, e, row)
 		if !waits {
 			continue
 		}
 		if n := d.backlogs.Len(); n == 0 || d.chain != key.Epoch {
-			d.backlogs.Insert(n, plan.Backlog{Epoch: key.Epoch})
+			d.backlogs.Insert(n, plan.Backlog{})
 			d.chain = key.Epoch
 		}
 		d.backlogs.At(d.backlogs.Len()-1).Add(&e.Dials, row.Key, &marker, now)
@@ -161,26 +154,12 @@ func (d *earlyRewrite) sum(now core.Ms, e *core.Env, page *core.Reply) earlyStep
 	return earlyReadCheckpoints
 }
 
-// postpone puts the next survey off by a poll for each of some requests, up to a linger from now.
-func (d *earlyRewrite) postpone(now core.Ms, e *core.Env, requests int) {
-	d.surveyAt = min(d.surveyAt+core.Ms(requests)*e.Dials.PollEvery, now+e.Dials.Linger[core.Standard])
-}
-
-// readCheckpoints adds to each backlog what its markers do not say, and reports whether it has finished: which of
-// its bytes are large chunks, the slots after its last batch, and whether its chain has ended. A chain is judged
-// without what cannot be read.
-func (d *earlyRewrite) readCheckpoints(t core.Turn, e *core.Env) bool {
-	for ; d.complete < d.backlogs.Len(); d.complete, d.sampled = d.complete+1, false {
+// readCheckpoints adds to each backlog what its chain's head says, and reports whether it has finished. A chain
+// is judged without a head that cannot be read.
+func (d *earlyRewrite) readCheckpoints(t core.Turn) bool {
+	for ; d.complete < d.backlogs.Len(); d.complete++ {
 		backlog := d.backlogs.At(d.complete)
-		if !d.sampled {
-			if !d.sample.run(t, e, backlog) {
-				return false
-			}
-			d.postpone(t.Now, e, len(backlog.SlotsToSample(&e.Dials)))
-			backlog.DiscountLargeChunks(d.failed.shares(t.Now, &e.Dials, &d.sample))
-			d.sample, d.sampled = footerSample{}, true
-		}
-		if !backlog.NeedsCheckpoint(&e.Dials) {
+		if !backlog.NeedsHead() {
 			continue
 		}
 		first, _ := keys.ParseDue(backlog.From)
@@ -189,8 +168,7 @@ func (d *earlyRewrite) readCheckpoints(t core.Turn, e *core.Env) bool {
 			return false
 		}
 		if v == core.Done {
-			backlog.PinUpTo(&e.Dials, head.Val.Checkpoint)
-			backlog.Ended = head.Val.State >= format.ChainSwept
+			backlog.AddHead(&head.Val)
 		}
 	}
 	return true
@@ -198,14 +176,7 @@ func (d *earlyRewrite) readCheckpoints(t core.Turn, e *core.Env) bool {
 
 // choose ends the survey.
 func (d *earlyRewrite) choose(e *core.Env) earlyStep {
-	d.failed.endSurvey()
-	for i := range d.backlogs.Len() {
-		d.backlogs.At(i).Correct(d.space, d.space.InUse-d.leastSinceRound)
-	}
-	chosen := plan.ChooseEarly(&e.Dials, d.space, d.backlogs.All())
-	if len(chosen) > 0 {
-		d.leastSinceRound = d.space.InUse
-	}
+	chosen := plan.ChooseRounds(&e.Dials, d.space, d.backlogs.All())
 	d.backlogs, d.chain, d.complete = core.Results[plan.Backlog]{}, 0, 0
 	return d.ripenChains(chosen)
 }

@@ -25,7 +25,7 @@ func TestRoundsBeginWhenTheyAreDue(t *testing.T) {
 		for i := range drawOne[uint64](rt, "chains", 1, 2, 4) {
 			s.chains = append(s.chains, &surveyedChain{
 				star: drawOne(rt, "star", "a", "b"), epoch: i + 1, class: drawOne(rt, "class", core.Standard, core.Express),
-				chunks: drawOne[int64](rt, "chunks", 1, 1, 2, 40, 12_000),
+				chunks: drawOne[int64](rt, "chunks", 1, 1, 2, 40, 12_000), streams: drawOne[int64](rt, "streams", 0, 3, 100, 80_000),
 			})
 		}
 		var duty earlyRewrite
@@ -47,15 +47,13 @@ func drawOne[V any](t *rapid.T, label string, values ...V) V {
 // surveyed is a cluster that has only chain heads and batch markers.
 type surveyed struct {
 	*lab
-	rt        *rapid.T
-	auditor   *labProc
-	chains    []*surveyedChain
-	causes    []string // of the rounds of the last poll
-	cache     int64
-	burst     int // the most batches that a chain gets at once
-	space     core.Space
-	leastUsed int64 // since the last round
-	hadFault  bool  // since then, so the auditor may have forgotten leastUsed
+	rt      *rapid.T
+	auditor *labProc
+	chains  []*surveyedChain
+	causes  []string // of the rounds of the last poll
+	cache   int64
+	burst   int // the most batches that a chain gets at once
+	space   core.Space
 }
 
 type surveyedChain struct {
@@ -63,6 +61,7 @@ type surveyedChain struct {
 	epoch, checkpoint uint64
 	class             core.Class
 	chunks            int64 // in each slot
+	streams           int64 // of the star; 0: its markers have no counts
 	ended             bool
 	waiting           []format.BatchMarker
 }
@@ -85,10 +84,14 @@ func (s *surveyed) grow(c *surveyedChain) {
 			footer := format.FooterWindow{Off: bytes, Len: format.FooterSize(int(c.chunks))}
 			b.Slots, c.checkpoint = append(b.Slots, format.BatchSlot{Slot: c.checkpoint, Footer: footer}), c.checkpoint+1
 		}
+		if c.streams > 0 {
+			rows := max(min(c.chunks*int64(len(b.Slots))/drawOne[int64](s.rt, "chunks in a row", 1, 4), c.streams), 1)
+			b.Load = format.BatchLoad{Rows: rows, Staged: bytes / drawOne[int64](s.rt, "part in small chunks", 1, 1000), Streams: c.streams}
+		}
 		s.PutRow(s.markerKey(c, &b), b.Encode())
 		c.waiting = append(c.waiting, b)
 	}
-	c.checkpoint += drawOne[uint64](s.rt, "rewritten slots", 0, 0, 32, 1023, 1024, 5000)
+	c.checkpoint += drawOne[uint64](s.rt, "rewritten slots", 0, 0, 6, 26, 996, 5000)
 	head := format.ChainHead{State: format.ChainOpen, Checkpoint: c.checkpoint}
 	c.ended = drawOne(s.rt, "the chain ends", false, false, false, false, false, false, false, true)
 	if c.ended {
@@ -136,15 +139,11 @@ func (s *surveyed) poll() (ripened []uint64, failed bool) {
 // survey judges one poll. After a failure, the next one must make up for it.
 func (s *surveyed) survey() {
 	s.space.InUse = s.space.Quota / 100 * drawOne[int64](s.rt, "percent in use", 1, 10, 26, 49, 80)
-	s.space.SpanRows = s.space.MostRows / 12 * drawOne[int64](s.rt, "twelfths that are counted", 0, 1, 2, 4, 12)
-	s.leastUsed = min(s.leastUsed, s.space.InUse)
 	ripened, failed := s.poll()
 	if failed {
-		s.hadFault = true
 		return
 	}
-	grown := s.space.InUse-s.leastUsed >= s.space.Quota/4
-	if err := s.judge(ripened, grown); err != nil && (!s.hadFault || s.judge(ripened, !grown) != nil) {
+	if err := s.judge(ripened); err != nil {
 		s.rt.Fatal(err)
 	}
 	counts := map[uint64]int{}
@@ -155,7 +154,6 @@ func (s *surveyed) survey() {
 			}
 		}
 		counts[epoch]++
-		s.leastUsed, s.hadFault = s.space.InUse, false
 	}
 	if len(s.causes) != len(counts) {
 		s.rt.Fatalf("each round must be noted once: the chains %v have the causes %q", counts, s.causes)
@@ -169,74 +167,56 @@ func (s *surveyed) survey() {
 
 // chainCost is what the waiting batches of a chain occupy.
 type chainCost struct {
-	epoch                          uint64
-	rows, rowBytes, spans          int64
-	lingered, fillsCache, pinsBulk bool
-	hasEnded                       bool
+	epoch                                     uint64
+	rows, rowBytes                            int64
+	lingered, fillsCache, isPaidFor, hasEnded bool
 }
 
-func (s *surveyed) costOf(c *surveyedChain, grown bool) chainCost {
-	const large, rowsOfABatch, cacheEntry = 256 << 10, 500 * 45, 384
+func (s *surveyed) costOf(c *surveyedChain) chainCost {
+	const large, cacheEntry = 256 << 10, 384
 	cost, age := chainCost{epoch: c.epoch}, s.Now-c.waiting[0].Birth
-	kept := int64(c.checkpoint-c.waiting[0].Slots[0].Slot) * large
-	var small, cached int64
+	var chunks, cached int64
 	for _, b := range c.waiting {
 		slots, footer := int64(len(b.Slots)), b.Slots[0].Footer
-		kept += slots * (footer.Off - large)
-		if n := c.chunks - footer.Off/large; n > 0 {
-			small += slots * n
-			if c.chunks > 1 {
-				cached += slots * (footer.Off + footer.Len + cacheEntry)
-			}
+		chunks, cost.rows, cached = chunks+slots*c.chunks, cost.rows+b.Load.Rows, cached+b.Load.Staged
+		if c.streams == 0 && c.chunks > 1 && footer.Off/c.chunks < large {
+			cached += slots * (footer.Off + footer.Len + cacheEntry)
 		}
-		rows := min(slots*c.chunks, rowsOfABatch)
-		cost.spans += slots * c.chunks
-		further := slots*c.chunks - rows
-		if !grown {
-			further /= 8
-		}
-		cost.rows, cost.rowBytes = cost.rows+rows, cost.rowBytes+200*(rows+further)
 	}
+	streams := min(cost.rows, c.streams)
+	if c.streams == 0 {
+		cost.rows, streams = chunks, chunks
+	}
+	cost.rowBytes = 200 * (cost.rows + (chunks-cost.rows)/8)
 	cost.lingered = age >= 5*60_000
 	cost.fillsCache = cost.lingered && cached >= s.cache*3/8
-	cost.pinsBulk = age >= 30*60_000 && kept >= (256+8*small)<<20
+	cost.isPaidFor = age >= 30*60_000 && int64(c.checkpoint-c.waiting[0].Slots[0].Slot) >= 10*streams
 	cost.hasEnded = age >= 30*60_000 && c.ended
 	return cost
 }
 
-// judge compares the chains that got a round with the triggers. Where triggers meet or chains are equal, it accepts any order.
-func (s *surveyed) judge(ripened []uint64, grown bool) (err error) {
+// judge compares the chains that got a round with the triggers. Where chains are equal, it accepts any order.
+func (s *surveyed) judge(ripened []uint64) (err error) {
 	var costs []chainCost
 	for _, c := range s.chains {
 		if len(c.waiting) > 0 {
-			costs = append(costs, s.costOf(c, grown))
+			costs = append(costs, s.costOf(c))
 		}
-	}
-	sum := func(counts func(chainCost) bool) (total chainCost) {
-		for _, c := range costs {
-			if counts(c) {
-				total.rows, total.rowBytes, total.spans = total.rows+c.rows, total.rowBytes+c.rowBytes, total.spans+c.spans
-			}
-		}
-		return total
 	}
 	hasRound := func(c chainCost) bool { return slices.Contains(ripened, c.epoch) }
 	share := s.space.Quota / 4
 	if s.space.InUse > s.space.Quota/2 {
 		share = s.space.Quota / 64 / 200 * 200
 	}
-	stored, fitting := s.space.InUse/200, s.space.MostRows/3
-	fillMemory := func(rows int64) bool { return s.space.MostRows > 0 && rows >= max(fitting, stored/4) }
-	left := sum(func(c chainCost) bool { return !hasRound(c) })
 	for _, c := range costs {
-		rowBytes, rows := left.rowBytes, min(left.rows, stored-sum(hasRound).rows)
-		rows = max(rows, min(left.spans, s.space.SpanRows-sum(hasRound).spans))
-		if hasRound(c) { // The rounds of larger or older chains must not have been enough.
-			rowBytes = sum(func(o chainCost) bool { return o.rowBytes <= c.rowBytes }).rowBytes
-			later := sum(func(o chainCost) bool { return o.epoch >= c.epoch || !o.lingered })
-			rows = max(min(later.rows, stored), min(later.spans, s.space.SpanRows))
+		var rows, rowBytes int64 // that the rounds of larger chains have left
+		for _, o := range costs {
+			if !hasRound(o) || o.rowBytes < c.rowBytes || (o.rowBytes == c.rowBytes && hasRound(c)) {
+				rows, rowBytes = rows+o.rows, rowBytes+o.rowBytes
+			}
 		}
-		if due := c.pinsBulk || c.hasEnded || c.fillsCache || rowBytes >= share || (c.lingered && fillMemory(rows)); due != hasRound(c) {
+		slowsTakeover := c.lingered && s.space.MostRows > 0 && rows >= max(s.space.MostRows/3, s.space.InUse/200/4)
+		if due := c.isPaidFor || c.hasEnded || c.fillsCache || rowBytes >= share || slowsTakeover; due != hasRound(c) {
 			err = errors.Join(err, fmt.Errorf("a round must begin exactly when it is due: due is %v for chain %d of %+v, in %+v", due, c.epoch, costs, s.space))
 		}
 	}

@@ -26,7 +26,7 @@ func TestADeletionAwaitsARoundNoLongerThanTheAgeCap(t *testing.T) {
 func TestTheErasureDelayDecidesWhenADeletionBeginsARound(t *testing.T) {
 	const minute = 60_000
 	for delay, want := range map[core.Ms]struct{ sleep, round core.Ms }{
-		0: {30 * minute, 30 * minute}, 10 * minute: {10 * minute, 10 * minute}, 120 * minute: {30 * minute, 120 * minute},
+		10 * minute: {10 * minute, 10 * minute}, 120 * minute: {30 * minute, 120 * minute},
 	} {
 		l := newLab(t)
 		l.Dials.ErasureDelay, l.Dials.SpreadSlots = delay, 2
@@ -50,6 +50,20 @@ func TestTheErasureDelayDecidesWhenADeletionBeginsARound(t *testing.T) {
 			}
 			l.Now++
 		}
+	}
+}
+
+func TestByDefaultADeletionBeginsNoRoundOnABusyChain(t *testing.T) {
+	l := newLab(t)
+	l.Dials.SpreadSlots = 2
+	l.mintChain("s", 1, core.Standard)
+	l.create(1, 0)
+	marker := l.addBatch("s", 1, false, []append1{{1, 1}}, []append1{{1, 1}}, []append1{{1, 1}})
+	l.Now += l.Dials.AgeCap[core.Standard] - 1
+	var check roundCheck
+	l.startProcess(func(t core.Turn, e *core.Env) bool { return check.Step(t, e, &lastSlot{"s", 1, 2}) != core.Working }).RunUntilWait()
+	if check.action != awaitRound || !Unripe(l.Now, l.Row(marker)) {
+		t.Errorf("just before the age cap, the teardown takes the action %d", check.action)
 	}
 }
 

@@ -366,7 +366,7 @@ func TestTwoFinalMarkersAreBothResolved(t *testing.T) {
 // Spec TD3, TD4, TD6, C16.
 func TestABusyChainGatesATeardown(t *testing.T) {
 	l, markers := teardownWorld(t)
-	l.Dials.SpreadSlots, l.Dials.StagedBytes = 1, 0
+	l.Dials.SpreadSlots, l.Dials.StagedBytes, l.Dials.ErasureDelay = 1, 0, 30*60_000
 	l.resolve(markers[0])
 	l.resolve(markers[2])
 	l.remove(1)

@@ -115,13 +115,19 @@ func DecodeTeardownMarker(v string) (TeardownMarker, error) {
 
 // Encode is the value of due/denorm.
 func (m BatchMarker) Encode() string {
-	w := beginValue(tagBatchMark, 50+len(m.Slots)*21)
+	w := beginValue(tagBatchMark, 64+len(m.Slots)*21)
 	w.attempts(m.Attempts)
 	w.class(m.Class)
 	w.ms(m.Birth)
 	w.ms(m.Ready)
-	w.flags(m.Crossing, m.Parked, m.Spread)
+	counted := m.Load.Rows > 0
+	w.flags(m.Crossing, m.Parked, m.Spread, counted)
 	w.ms(m.Missing)
+	if counted {
+		w.size(m.Load.Rows)
+		w.size(m.Load.Staged)
+		w.size(m.Load.Streams)
+	}
 	w.uvarint(uint64(len(m.Slots)))
 	for i := range m.Slots {
 		w.uvarint(m.Slots[i].Slot)
@@ -142,8 +148,13 @@ func DecodeBatchMarker(v string) (BatchMarker, error) {
 	m.Class = r.class()
 	m.Birth = r.ms()
 	m.Ready = r.ms()
-	r.flags(&m.Crossing, &m.Parked, &m.Spread)
+	var counted bool
+	r.flags(&m.Crossing, &m.Parked, &m.Spread, &counted)
 	m.Missing = r.ms()
+	if counted {
+		m.Load = BatchLoad{Rows: r.size(), Staged: r.size(), Streams: r.size()}
+		r.check(m.Load.Rows > 0, "a load without rows")
+	}
 	if n := r.count(leastInventory); n > 0 {
 		m.Slots = make([]BatchSlot, n)
 	}

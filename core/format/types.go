@@ -305,6 +305,14 @@ type BatchMarker struct {
 	Parked   bool        // the marker is parked: no schedule row stands for it
 	Missing  core.Ms     // since when slots of it are missing; 0: none is
 	Slots    []BatchSlot // ascending, at least one
+	Load     BatchLoad   `json:",omitzero"` // zero: it was not counted, as before format 4 and in a restore
+}
+
+// BatchLoad is what a batch occupies until it is rewritten. The absorb counts it, because it has the footers.
+type BatchLoad struct {
+	Rows    int64 // span rows; at least one for each stream
+	Staged  int64 // bytes that its slots take in an auditor's cache
+	Streams int64 // that the star had in memory; 0: unknown
 }
 
 // End is the slot after the batch's last.

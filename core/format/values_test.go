@@ -169,6 +169,9 @@ func codecs() []codec {
 		}, TeardownMarker{0, -1}, "010a0001"),
 		of("BatchMark", BatchMarker.Encode, DecodeBatchMarker, func(t *rapid.T) BatchMarker {
 			m := BatchMarker{Attempts: drawAttempts(t), Class: drawClass(t), Birth: drawMs(t), Ready: drawMs(t), Crossing: drawBool(t), Parked: drawBool(t), Missing: drawMs(t)}
+			if rows := drawSize(t); rows > 0 {
+				m.Load = BatchLoad{Rows: rows, Staged: drawSize(t), Streams: drawSize(t)}
+			}
 			slot := rapid.Uint64Max(1<<62).Draw(t, "slot")
 			for range rapid.IntRange(1, 5).Draw(t, "slots") {
 				m.Slots = append(m.Slots, BatchSlot{slot, drawWindow(t), SlotState(rapid.IntRange(0, int(SlotWrittenOff)).Draw(t, "state"))})

@@ -9,7 +9,7 @@ const (
 	CauseQuota    Cause = "quota"    // span rows fill the metastore, or a deletion cannot wait in one that is half full
 	CauseMemory   Cause = "memory"   // span rows would slow a takeover
 	CauseStaging  Cause = "staging"  // the slots of a chain fill the fetch cache
-	CauseBulk     Cause = "bulk"     // a waiting batch keeps many bytes of slots
+	CauseSlots    Cause = "slots"    // the chain has written ten slots for each of its streams
 	CauseRestart  Cause = "restart"  // the chain has ended
 	CauseDeletion Cause = "deletion" // a deleted stream has records in the chain
 )

@@ -18,3 +18,16 @@ func SmallRangeStart(d *core.Dials, footer format.Footer) int64 {
 	}
 	return 0
 }
+
+// StagedOverhead is what an object takes in the fetch cache beside its bytes.
+const StagedOverhead = 384
+
+// StagedSize is what a round of rewrites needs of the fetch cache for a slot. A slot with one chunk has only one
+// reader, so it needs nothing.
+func StagedSize(d *core.Dials, footer format.Footer, window format.FooterWindow) int64 {
+	start := SmallRangeStart(d, footer)
+	if footer.Len() < 2 || start >= window.Off {
+		return 0
+	}
+	return window.Off - start + window.Len + StagedOverhead
+}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"slices"
 
 	"nova/core"
 )
@@ -24,13 +25,13 @@ func scaled(d *core.Dials, usual core.Ms) core.Ms {
 // because every auditor must know how far ahead another may date a marker.
 func BetweenRounds(d *core.Dials) core.Ms { return scaled(d, 30*minute) }
 
-// ErasureDelay is the least time between two rounds of rewrites that deletions cause on a busy chain.
-// A round rewrites every stream of the chain, so steady deletions must share one.
-func ErasureDelay(d *core.Dials) core.Ms { return cmp.Or(d.ErasureDelay, BetweenRounds(d)) }
+// ErasureDelay is the least time between two rounds of rewrites that deletions cause on a busy chain. A round
+// rewrites every stream of the chain. So by default a deletion causes none, and waits at most for the age cap.
+func ErasureDelay(d *core.Dials) core.Ms { return cmp.Or(d.ErasureDelay, slices.Max(d.AgeCap[:])) }
 
-// mayPinFor is how long a batch of small chunks may keep bulk slots, or those of an ended chain, from being
-// deleted. Freeing them also takes a round of rewrites.
-func mayPinFor(d *core.Dials) core.Ms { return scaled(d, 30*minute) }
+// leastRoundAge is how old a chain's oldest batch must be for a round of rewrites, unless the room is full. A
+// chain of few streams would otherwise have a round after every few slots.
+func leastRoundAge(d *core.Dials) core.Ms { return scaled(d, 30*minute) }
 
 // BetweenDamageChecks is how often an auditor checks every damaged object again. A check reads the
 // object, and an operator who has put it back waits for the next one.

@@ -14,7 +14,7 @@ func TestThresholdsShrinkOnlyWithDialsOfSeconds(t *testing.T) {
 		400: {2400, 2400, 400, 400},
 	} {
 		d := &core.Dials{GateRetry: retry}
-		if got := [...]core.Ms{BetweenRounds(d), mayPinFor(d), BetweenDamageChecks(d), BetweenEmptyChecks(d)}; got != want {
+		if got := [...]core.Ms{BetweenRounds(d), leastRoundAge(d), BetweenDamageChecks(d), BetweenEmptyChecks(d)}; got != want {
 			t.Errorf("with a teardown's retry after %d ms, the thresholds are %v, want %v", retry, got, want)
 		}
 	}

@@ -31,6 +31,8 @@ type Batch struct {
 	// AfterLoss means that a person has accepted the loss of a slot of the chain. Records that are
 	// missing before a chunk are then marked as lost.
 	AfterLoss bool
+	// Streams is how many the chain's star has in memory; 0: another process absorbs.
+	Streams int
 	// Pause is the time between two transactions of rows, so that a long batch is no burst.
 	Pause core.Ms
 	// Halt ends the absorb with Again before its next transaction of rows.
@@ -307,6 +309,9 @@ func (a *Absorb) addSlots(now core.Ms, e *core.Env, b *Batch) (stands bool) {
 		m.Missing = 0
 	}
 	stands = a.marker.Rev != 0 && len(slots) == len(m.Slots) && !m.Parked && !found
+	if len(slots) > len(m.Slots) && !b.Restoring { // A restore keeps the cluster's format, which may lack the field.
+		m.Load = b.load(&e.Dials)
+	}
 	m.Slots, m.Parked = slots, false
 	a.marker.Val = m
 	return stands

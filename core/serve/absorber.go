@@ -22,6 +22,7 @@ type absorber struct {
 	due     bool                  // the time has come
 	again   bool                  // the last batch brought nothing: the next begins when the time has come
 	batch   int                   // slots of the batch that is being absorbed; 0: none
+	streams int                   // that the star had in memory when that batch began
 	absorb  protocol.Absorb
 	broken  bool // the backlog cannot be absorbed
 
@@ -119,14 +120,14 @@ const pauseShare = 4
 
 // advance absorbs, and reports progress. With halt it begins no new batch, and gives a long one up.
 // Doubt means that the star has to look whether the chain is still its own.
-func (a *absorber) advance(t core.Turn, e *core.Env, c *protocol.Chain, hurry, halt bool) (moved, doubt bool) {
+func (a *absorber) advance(t core.Turn, e *core.Env, c *protocol.Chain, streams *openStreams, hurry, halt bool) (moved, doubt bool) {
 	d := &e.Dials
 	if a.batch == 0 {
 		n := a.nextBatch(e, hurry)
 		if halt || n == 0 {
 			return false, false
 		}
-		a.batch, a.due = n, false
+		a.batch, a.due, a.streams = n, false, streams.count()
 		if a.long {
 			a.filled = a.fill(e)
 		}
@@ -134,7 +135,7 @@ func (a *absorber) advance(t core.Turn, e *core.Env, c *protocol.Chain, hurry, h
 			a.paidAt = t.Now
 		}
 	}
-	b := protocol.Batch{Chain: c, Slots: a.backlog[:a.batch], Halt: halt && a.long}
+	b := protocol.Batch{Chain: c, Slots: a.backlog[:a.batch], Streams: a.streams, Halt: halt && a.long}
 	if a.long && !hurry && !a.fills(e, 3) && !a.outruns(e, headStart/2) {
 		// Nothing ends a pause early, though the backlog may fill meanwhile.
 		b.Pause = min(core.Ms(1000*d.StreamsPerTxn/d.AbsorbRate/pauseShare), d.AbsorbEvery)
@@ -149,7 +150,7 @@ func (a *absorber) advance(t core.Turn, e *core.Env, c *protocol.Chain, hurry, h
 	if v == core.Done {
 		a.charge(t.Now, e)
 	}
-	a.batch, a.absorb = 0, protocol.Absorb{}
+	a.batch, a.streams, a.absorb = 0, 0, protocol.Absorb{}
 	if v == core.Again {
 		a.again, a.due = true, false // If the time stayed due, no timer would clear again.
 	}

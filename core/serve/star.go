@@ -225,7 +225,7 @@ func (s *Star) run(t core.Turn, e *core.Env) (next starStep, moved bool) {
 	moved = s.acknowledge(t, e)
 	moved = s.runClaims(t, e) || moved
 	s.runExpiries(t.Branch(branchExpiries), e)
-	absorbed, doubt := s.absorber.advance(t.Branch(branchAbsorb), e, &s.chain, s.closing, s.rolling)
+	absorbed, doubt := s.absorber.advance(t.Branch(branchAbsorb), e, &s.chain, &s.streams, s.closing, s.rolling)
 	s.right.want = s.right.want || doubt
 	moved = s.right.confirm(t.Branch(branchRight), e, &s.chain, &s.tails, s.rolling) || absorbed || moved
 	moved = s.answerTails(t.Now) || moved

@@ -21,8 +21,6 @@ func Dials() core.Dials {
 	d.AbsorbEvery, d.SettleBatch = 5000, 256
 	// A part has one connection, so a single stream needs several in flight, and two fit an uplink's first window.
 	d.PartMax, d.PartWidth = 16<<20, 16
-	// Deletions share a round of rewrites, and an erasure still takes only about an hour.
-	d.ErasureDelay = 30 * 60_000
 	return d
 }
 

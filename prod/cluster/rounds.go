@@ -8,7 +8,7 @@ import (
 	"nova/core/plan"
 )
 
-var causes = [...]plan.Cause{plan.CauseQuota, plan.CauseMemory, plan.CauseStaging, plan.CauseBulk, plan.CauseRestart, plan.CauseDeletion}
+var causes = [...]plan.Cause{plan.CauseQuota, plan.CauseMemory, plan.CauseStaging, plan.CauseSlots, plan.CauseRestart, plan.CauseDeletion}
 
 // roundCounters counts the rounds of rewrites for each of causes.
 type roundCounters [len(causes)]atomic.Int64

@@ -9,11 +9,8 @@ func (c *Cluster) Space() (_ core.Space, full bool) { return c.Pressure.Space(),
 // watchSpace samples etcd's size, and the memory of an embedded one, until the cluster is closed.
 func (c *Cluster) watchSpace(quota int64, heap func() int64) {
 	c.background.Go(func() { c.Pressure.Run(c.life, c.Meta.Space, quota, c.Log) })
-	if c.EmbedsMetastore {
-		c.background.Go(func() { c.Pressure.CountSpanRows(c.life, c.Meta) })
-		if heap != nil {
-			c.background.Go(func() { c.Pressure.WatchHeap(c.life, heap, c.Log) })
-		}
+	if c.EmbedsMetastore && heap != nil {
+		c.background.Go(func() { c.Pressure.WatchHeap(c.life, heap, c.Log) })
 	}
 	if disk := c.Endpoint.Backend(); disk != nil {
 		c.background.Go(func() { c.followRewrites(disk) })

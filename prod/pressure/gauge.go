@@ -49,14 +49,14 @@ type Gauge struct {
 	Embedded        bool
 	MostWaitingRows int64
 
-	mu             sync.Mutex
-	space          core.Space
-	spanRows, heap int64 // see core.Space
-	disk           meta.Disk
-	quotaSeen      time.Time
-	fullSeen       time.Time
-	room           context.Context    // ends soon after etcd becomes full; replaced when it has room again
-	endRoom        context.CancelFunc // nil once it is scheduled
+	mu        sync.Mutex
+	space     core.Space
+	heap      int64 // see core.Space
+	disk      meta.Disk
+	quotaSeen time.Time
+	fullSeen  time.Time
+	room      context.Context    // ends soon after etcd becomes full; replaced when it has room again
+	endRoom   context.CancelFunc // nil once it is scheduled
 }
 
 // Run samples until ctx ends. Quota counts where the source reports none.

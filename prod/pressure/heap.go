@@ -30,7 +30,7 @@ func (g *Gauge) Observed() core.Space {
 }
 
 func (g *Gauge) observedLocked() core.Space {
-	return core.Space{InUse: g.space.InUse, Quota: g.space.Quota, SpanRows: g.spanRows, Heap: g.heap}
+	return core.Space{InUse: g.space.InUse, Quota: g.space.Quota, Heap: g.heap}
 }
 
 // WatchHeap keeps core.Space.Heap up to date until ctx ends.

@@ -78,7 +78,7 @@ func TestTheStatusNamesTheSettingAgainstTheCommonestCause(t *testing.T) {
 		"0 rounds in 24 hours" + rest:             nil,
 		"2 rounds in 24 hours (restart 2)" + rest: {plan.CauseRestart: 2},
 		"42 rounds in 24 hours (deletion 39, staging 3)" + rest + ". For fewer rounds, raise --erasure-delay": {plan.CauseStaging: 3, plan.CauseDeletion: 39},
-		"51 rounds in 24 hours (bulk 48, staging 3)" + rest + ". For fewer rounds, raise --staging-mib":       {plan.CauseStaging: 3, plan.CauseBulk: 48},
+		"51 rounds in 24 hours (slots 48, staging 3)" + rest + ". For fewer rounds, raise --staging-mib":       {plan.CauseStaging: 3, plan.CauseSlots: 48},
 	} {
 		u := Usage{Rows: []RowUsage{{Kind: "spans", Rows: 7}}}
 		u.price(nil)

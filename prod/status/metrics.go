@@ -116,7 +116,7 @@ func countedMetrics(s scrape, t *cluster.Counters) {
 	}
 	for cause, n := range t.Rounds() {
 		s.counter("nova_auditor_rounds_total", "rounds of rewrites that began before the age cap, for the metastore's quota, its memory "+
-			"(also the rows that --take-over lets wait), the staging file, bulk slots, a restart or a deletion", n, "cause", string(cause))
+			"(also the rows that --take-over lets wait), the staging file, ten slots for each stream, a restart or a deletion", n, "cause", string(cause))
 	}
 	s.counter("nova_auditor_guard_objections_total", "attempts of jobs to whose mutations the guard has objected", t.Objections.Load())
 	s.gauge("nova_auditor_guard_jobs", "jobs to which the guard has objected twice, and that have not succeeded since", float64(t.ObjectedJobs.Load()))

@@ -65,7 +65,7 @@ func (u *Usage) adviceAgainst(cause plan.Cause, c *Config) string {
 		return "restart less often"
 	case plan.CauseDeletion:
 		return "raise --erasure-delay"
-	case plan.CauseBulk: // These rounds save more than they cost.
+	case plan.CauseSlots: // These rounds add at most a tenth to the slots' PUTs.
 	}
 	return ""
 }

@@ -31,7 +31,6 @@ func TestServeDepartsOnlyFromTheListedDials(t *testing.T) {
 		want.AgeCap, want.AbsorbEvery, want.SettleBatch = ageCaps, 5000, 256
 		want.PartMax, want.PartWidth = 16<<20, 16                                     // The specification sets only the least size of a part.
 		want.BackupEvery, want.MinReplicas = s.dials.BackupEvery, s.dials.MinReplicas // The specification has neither.
-		want.ErasureDelay = 30 * minute                                               // By the specification, deletions share no round.
 		if s.dials != want {
 			t.Errorf("nova serve %s has the dials\n%+v, want\n%+v", flags, s.dials, want)
 		}

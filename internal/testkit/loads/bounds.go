@@ -1,6 +1,7 @@
 package loads
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -14,13 +15,14 @@ import (
 const (
 	largeChunk  = 256 << 10
 	sizeTrigger = 8 << 20
-	leastPinned = 256 << 20
+	busyFrom    = 512 // slots
 
-	mayPinFor      = 30 * Minute
+	leastRoundAge  = 30 * Minute
 	untilSwept     = 5 * Minute // from the end of a chain
 	betweenSurveys = 5 * Minute
 	untilDeleted   = 36 * Minute // from a slot's rewrite
-	deadAtMost     = 60 * Minute // beyond the erasure delay
+	deadAtMost     = 90 * Minute // if its stream is not deleted
+	betweenLooks   = 30 * Minute // of a teardown that waits for a round
 )
 
 // The rates at which an auditor rewrites a chain, at least.
@@ -94,24 +96,22 @@ func (j *Judge) judgeChain(slots []*object, now core.Ms) {
 
 	afterRipe := untilDeleted + j.allowedLateness()
 	j.minutesAtMost("that a slot stays", j.worked(slots[0].born, now), j.load.AgeCap+afterRipe)
-	if worth := worthARound(slots); worth != 0 {
-		since := max(worth, slots[0].born+mayPinFor)
-		j.minutesAtMost("that bulk slots stay once they are worth a round", j.worked(since, now), betweenSurveys+afterRipe)
+	if worth := j.paidForARound(slots); worth != 0 {
+		since := max(worth, slots[0].born+leastRoundAge)
+		j.minutesAtMost("that slots stay once they have paid for a round", j.worked(since, now), betweenSurveys+afterRipe)
 	}
 	if i := slices.IndexFunc(j.restarts, func(at core.Ms) bool { return at > slots[len(slots)-1].born }); i >= 0 {
-		since := max(j.restarts[i]+untilSwept, slots[len(slots)-1].born+mayPinFor)
+		since := max(j.restarts[i]+untilSwept, slots[len(slots)-1].born+leastRoundAge)
 		j.minutesAtMost("that the slots of an ended chain stay", j.worked(since, now), betweenSurveys+afterRipe)
 	}
 }
 
-// worthARound returns since when keeping the slots has cost more than rewriting their small chunks, or 0. A
-// slot counts as at most one large chunk, since the auditor knows no more of one that is rewritten.
-func worthARound(slots []*object) (since core.Ms) {
-	var pinned, cost int64 = 0, leastPinned
-	for _, o := range slots {
-		pinned += min(o.bytes, largeChunk)
-		cost += max(0, o.chunks-o.bytes/largeChunk) * sizeTrigger
-		if pinned < cost {
+// paidForARound returns since when there have been ten slots for each stream that they could have, or 0.
+func (j *Judge) paidForARound(slots []*object) (since core.Ms) {
+	var chunks int64
+	for i, o := range slots {
+		chunks += o.chunks
+		if int64(i+1) < 10*min(chunks, int64(len(j.streams))) {
 			since = 0
 		} else if since == 0 {
 			since = o.born
@@ -120,20 +120,30 @@ func worthARound(slots []*object) (since core.Ms) {
 	return since
 }
 
+// judgeErasure judges a settled object of a deleted stream. On a busy chain it waits for a round, at most for the age cap.
+func (j *Judge) judgeErasure(o *object, now core.Ms) {
+	waited, afterRipe := j.worked(max(o.stream.deletedAt, o.born), now), untilDeleted+2*j.allowedLateness()
+	if j.slots.objects < busyFrom*9/10 { // The judge has not seen the newest slots, nor any fence.
+		j.minutesAtMost("that an erasure takes on a small server", waited, afterRipe)
+	}
+	j.minutesAtMost("that an erasure takes", waited, min(j.load.erasureDelay(), j.load.AgeCap)+betweenLooks+afterRipe)
+}
+
 // judgeSettled judges a stored settled object. If none stays long after its last record has died or was copied,
 // the settled bytes are at most the live ones, those that have died lately, and one object of each stream.
 func (j *Judge) judgeSettled(o *object, now core.Ms) {
-	died := now
-	if o.replacedAt != 0 {
-		died = o.replacedAt
+	if o.stream.deletedAt != 0 && o.replacedAt == 0 {
+		j.judgeErasure(o, now)
+		return
 	}
+	died := cmp.Or(o.replacedAt, now)
 	if o.stream.MaxAge > 0 {
 		died = min(died, o.last.Newest+o.stream.MaxAge)
 	}
 	if i := slices.IndexFunc(o.stream.trims, func(t trim) bool { return t.below >= o.last.End() }); i >= 0 {
 		died = min(died, o.stream.trims[i].at)
 	}
-	j.minutesAtMost("that a dead settled object stays", j.worked(max(died, o.born), now), deadAtMost+j.load.erasureDelay())
+	j.minutesAtMost("that a dead settled object stays", j.worked(max(died, o.born), now), deadAtMost)
 }
 
 // Requests is what a cluster has asked of its stores. Deletes are free, and a listing counts as a PUT.

@@ -50,7 +50,8 @@ type history struct {
 	*Stream
 	appended, rewritten totals
 	rewrittenEnd        uint64 // the record after those in settled objects
-	trims               []trim // a deletion is a trim of all records
+	trims               []trim
+	deletedAt           core.Ms // 0: it exists
 	settled             []*object
 }
 
@@ -96,7 +97,7 @@ func (j *Judge) Done(step *Step, now core.Ms) {
 		case Create:
 			j.streams[s.ID] = &history{Stream: s}
 		case Delete:
-			h.trims = append(h.trims, trim{s.Records, now})
+			h.deletedAt = now
 		case Trim:
 			h.trims = append(h.trims, trim{s.TrimPoint(), now})
 			s.Records++

@@ -37,7 +37,7 @@ type Twins struct {
 const cachedPerSlot, cachedPerChunk = 400, 72
 
 // DrawTwins returns a 500th of some 80,000 streams that get 1,000 small appends a second, for a time. Their staging
-// file causes a round after each wait.
+// file causes a round after each wait, unless their slots have paid for one before.
 func DrawTwins(seed uint64, neighbour Neighbour, long, wait core.Ms) *Twins {
 	r := rand.New(rand.NewPCG(seed, 1))
 	tick := 3 * Second
@@ -68,7 +68,7 @@ func DrawTwins(seed uint64, neighbour Neighbour, long, wait core.Ms) *Twins {
 		other.MaxAge = wait * pick[core.Ms](r, 5, 6) / 4
 	case Deletions:
 		other.repeat(other.Every, 10*Minute, long)
-		other.Deletions, beside.ErasureDelay = int(long/pick(r, 2*Minute, 7*Minute)), pick(r, wait/2, 2*wait)
+		other.Deletions, beside.ErasureDelay = int(long/pick(r, 2*Minute, 7*Minute)), pick(r, wait/2, 0)
 	case Restarts:
 		for at := wait * pick[core.Ms](r, 2, 5) / 4; at < long-Minute; at += 3 * wait / 2 {
 			beside.Restarts = append(beside.Restarts, at)
@@ -77,7 +77,8 @@ func DrawTwins(seed uint64, neighbour Neighbour, long, wait core.Ms) *Twins {
 	beside.Groups = []Group{quiet, other}
 	longer := beside
 	longer.Staging *= 4
-	return &Twins{Alone: &alone, Beside: &beside, Longer: &longer, wait: wait}
+	paidFor := max(10*core.Ms(quiet.Streams)*tick, leastRoundAge)
+	return &Twins{Alone: &alone, Beside: &beside, Longer: &longer, wait: min(wait, paidFor)}
 }
 
 // DrawReaderTwins returns twins that a whole server can afford, whose neighbour reads the quiet streams. After two
@@ -176,4 +177,4 @@ func (l *Load) orderedRounds() int {
 	return len(l.Restarts)
 }
 
-func (l *Load) erasureDelay() core.Ms { return cmp.Or(l.ErasureDelay, 30*Minute) }
+func (l *Load) erasureDelay() core.Ms { return cmp.Or(l.ErasureDelay, l.AgeCap) }

@@ -143,11 +143,11 @@ func (s *Streams) ripen(slot string) (chunks int64, _ error) {
 	}
 	var batch plan.Backlog
 	batch.Add(s.Dials, row.Key, &marker, s.Now())
-	if !plan.MayRipenForReader(s.Dials, batch.MostSpans) {
+	if !plan.MayRipenForReader(s.Dials, batch.Chunks) {
 		return 0, nil
 	}
 	_, err = s.Rows.Commit(s.Life, duty.Ripen(s.Now(), row).Txn...)
-	return batch.MostSpans, err
+	return batch.Chunks, err
 }
 
 // markerOf returns the last batch marker that begins at a slot or before it. Scans only go forward,

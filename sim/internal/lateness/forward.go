@@ -1,6 +1,8 @@
 package lateness
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"nova/core"
@@ -87,45 +89,33 @@ func (s *survey) debtOf(first *keys.Due, markers []core.Row) debt {
 	if err != nil {
 		return debt{}
 	}
-	var rows, cached, cachedIfSmall, kept, smallChunks int64
-	var lingered, old, mixed bool
-	state, unmarked := head.Rev, int64(cursors.Checkpoint)-int64(first.Slot)
+	var chunks, rows, cached, held int64
+	var lingered, old bool
+	state := head.Rev
 	for _, row := range markers {
 		m, err := format.DecodeBatchMarker(row.Val)
 		if err != nil || m.Parked || m.Missing != 0 || m.Attempts != 0 || m.Ready != m.Birth+d.AgeCap[m.Class] || m.Ready <= now {
 			return debt{}
 		}
-		var spans int64
-		for _, slot := range m.Slots {
-			bytes, chunks := slot.Footer.Off, (slot.Footer.Len-format.FooterSize(0))/(format.FooterSize(1)-format.FooterSize(0))
-			switch {
-			case chunks <= 1 || bytes/chunks >= largeChunk(d):
-			case bytes < readByRange(d):
-				cached += bytes + slot.Footer.Len + cacheOverhead
-			default:
-				cached, cachedIfSmall = cached+slot.Footer.Len+cacheOverhead, cachedIfSmall+bytes
-				mixed = mixed || s.hasLargeChunk(keys.Slot(first.Star, first.Epoch, slot.Slot), slot.Footer)
-			}
-			smallChunks += max(chunks-bytes/max(largeChunk(d), 1), 0)
-			spans, kept, unmarked = spans+chunks, kept+bytes, unmarked-1
+		batch, readable := s.contentsOf(first, &m)
+		if !readable {
+			return debt{}
 		}
-		rows += (spans + 7) / 8 // At least: eight spans take as much as a row.
+		chunks, rows, cached = chunks+batch.chunks, rows+batch.rows, cached+batch.cached
+		held = max(held, cmp.Or(m.Load.Streams, math.MaxInt64))
 		lingered = lingered || now-m.Birth >= d.Linger[m.Class]
 		old = old || now-m.Birth >= 6*d.GateRetry
 		state += row.Rev
 	}
-	kept += max(unmarked, 0) * largeChunk(d)
-	if !mixed { // Otherwise it depends on the auditor's sample how much of those slots counts.
-		cached += cachedIfSmall
-	}
+	slots := int64(cursors.Checkpoint) - int64(first.Slot)
 	why := ""
 	switch {
-	case 200*rows >= s.Space().Quota/4:
+	case 200*(rows+(chunks-rows)/8) >= s.Space().Quota/4: // Eight further spans take as much as a row.
 		why = "the span rows of its chain fill a quarter of the quota, and no auditor ripens it"
 	case lingered && 4*cached >= 3*d.StagedBytes:
 		why = "the slots of its chain outgrow the cache, and no auditor ripens it"
-	case old && kept >= (int64(d.Limit(32))+smallChunks)*d.SizeTrigger:
-		why = "it keeps slots that cost more than their rewrite, and no auditor ripens it"
+	case old && slots >= int64(d.Limit(10))*max(min(rows, held), 1):
+		why = "the slots of its chain have paid for a round of rewrites, and no auditor ripens it"
 	case old && cursors.State >= format.ChainSwept:
 		why = "its chain has ended, and no auditor ripens it"
 	default:
@@ -134,19 +124,47 @@ func (s *survey) debtOf(first *keys.Due, markers []core.Row) debt {
 	return debt{finding{markers[0].Version, why}, state}
 }
 
-// hasLargeChunk reports whether a copy of a slot has a chunk that the fetch cache would not hold.
-func (s *survey) hasLargeChunk(key string, window format.FooterWindow) bool {
-	for _, bucket := range s.World.Buckets() {
-		slot := bucket.Lookup(key)
-		if slot == nil || slot.Size() < window.Off+window.Len {
-			continue
+// batchContents is what the slots of a batch hold, by their own footers.
+type batchContents struct{ chunks, rows, cached int64 }
+
+// contentsOf reports false if a footer is damaged or missing.
+func (s *survey) contentsOf(chain *keys.Due, m *format.BatchMarker) (all batchContents, readable bool) {
+	byStream := map[uint64]int{} // chunks; never ranged over
+	isCounted := m.Load.Rows > 0 // Otherwise the auditor takes each chunk for a row, and knows only their mean length.
+	for _, slot := range m.Slots {
+		chunks := s.chunksOf(keys.Slot(chain.Star, chain.Epoch, slot.Slot), slot.Footer)
+		if len(chunks) == 0 && slot.Footer.Off > 0 {
+			return all, false
 		}
-		footer, _ := format.DecodeFooter(slot.Body.Read(window.Off, window.Len)) // A damaged one has no chunks.
-		if slices.ContainsFunc(footer.Chunks(), func(c format.Chunk) bool { return c.Len >= readByRange(&s.Dials) }) {
-			return true
+		small := slot.Footer.Off
+		for _, c := range chunks {
+			if !isCounted || byStream[c.Stream]%s.Dials.SpansPerRow == 0 {
+				all.rows++
+			}
+			byStream[c.Stream]++
+			if c.Len >= readByRange(&s.Dials) {
+				small = slot.Footer.Off - c.Off - c.Len
+			}
+		}
+		all.chunks += int64(len(chunks))
+		looksSmall := slot.Footer.Off < int64(len(chunks))*readByRange(&s.Dials)
+		if len(chunks) > 1 && small > 0 && (isCounted || looksSmall) {
+			all.cached += small + slot.Footer.Len + cacheOverhead
 		}
 	}
-	return false
+	return all, true
+}
+
+// chunksOf returns the chunks of a slot, from the first copy whose footer is intact.
+func (s *survey) chunksOf(key string, window format.FooterWindow) []format.Chunk {
+	for _, bucket := range s.World.Buckets() {
+		if slot := bucket.Lookup(key); slot != nil && slot.Size() >= window.Off+window.Len {
+			if footer, err := format.DecodeFooter(slot.Body.Read(window.Off, window.Len)); err == nil {
+				return footer.Chunks()
+			}
+		}
+	}
+	return nil
 }
 
 // deadStars has the rule for the loop that ripens the settle markers of stars that are not registered.

@@ -54,7 +54,7 @@ func (r *rounds) sent(e *sim.Effect) {
 		return
 	}
 	delete(r.oldest, id)
-	age, delay := e.SentByClock-oldest.birth, cmp.Or(r.Dials.ErasureDelay, 6*r.Dials.GateRetry)
+	age, delay := e.SentByClock-oldest.birth, cmp.Or(r.Dials.ErasureDelay, slices.Max(r.Dials.AgeCap[:]))
 	isDue := age >= delay || age < -2*r.Dials.Skew // Nobody waits for a marker that a wrong clock has dated.
 	waits := e.Op.Kind == core.KTake && e.Op.Key == core.SpaceQueue
 	begins := slices.ContainsFunc(e.Op.Txn, func(w core.Write) bool { return w.Version.Key == oldest.key })

@@ -13,7 +13,7 @@ func TestRunsThatAreDeletedBesideOtherStreams(t *testing.T) {
 	const neighbours, hours = 20, 3
 	o := run(t, Load{
 		Tick: second, For: hours * hour, RecordBytes: 100, Streams: neighbours, SkipTicks: 59,
-		RunEvery: 10 * second, RunRecords: 10, DeleteRuns: true, PollEvery: minute, Shards: 2,
+		RunEvery: 10 * second, RunRecords: 10, DeleteRuns: true, PollEvery: minute, Shards: 2, ErasureDelay: 30 * minute,
 	})
 	const whileQuiet = 5 // rounds, until the chain has enough slots to be busy
 	o.atMost(whileQuiet+2*hours, "rewrites of a neighbour", o.Rewrites, neighbours)
@@ -98,7 +98,7 @@ func TestBulkLogsThatAreKeptForAWeek(t *testing.T) {
 	o.rewritesAtMost(2)
 }
 
-// A 250th of 100,000 devices, and of what they have. Each record takes a row, which no batch marker shows.
+// A 250th of 100,000 devices, and of what they have. Each record takes a row.
 func TestManyDevices(t *testing.T) {
 	tier.Soak(t)
 	const quota = shipped.EtcdQuota / 250

@@ -39,6 +39,7 @@ type Load struct {
 	PollEvery    core.Ms // 0: production's
 	AbsorbRate   int     // 0: production's
 	Shards       int     // 0: production's
+	ErasureDelay core.Ms // 0: production's
 }
 
 // Run runs a load.
@@ -46,7 +47,7 @@ func Run(load Load) (*Counts, error) {
 	load.Cache = cmp.Or(load.Cache, shipped.StagingBytes)
 	d := shipped.Dials()
 	d.PollEvery, d.Shards = cmp.Or(load.PollEvery, d.PollEvery), cmp.Or(load.Shards, d.Shards)
-	d.AbsorbRate = cmp.Or(load.AbsorbRate, d.AbsorbRate)
+	d.AbsorbRate, d.ErasureDelay = cmp.Or(load.AbsorbRate, d.AbsorbRate), load.ErasureDelay
 	d.SessionTTL = 3 * d.PollEvery
 	d.StagedBytes = cmp.Or(load.Quota, shipped.EtcdQuota) / 16 // See sim.Sim.Space.
 	c := &cluster{Load: load, meter: newMeter(&load)}
