@@ -126,6 +126,16 @@ func ReadRange(o Obj, off, n int64) Op {
 	return Op{Kind: KReadRange, Store: o.Store, Key: o.Key, Off: off, Len: n}
 }
 
+// WithRecords is the Num of a ReadRange after which the object's records will be copied.
+const WithRecords = 1
+
+// ReadSourceFooter is ReadRange for a source of a rewrite. A host may fetch a small object's records with the same request.
+func ReadSourceFooter(o Obj, off, n int64) Op {
+	op := ReadRange(o, off, n)
+	op.Num = WithRecords
+	return op
+}
+
 // ReadTail reads the last n bytes, or the whole object where it is shorter.
 func ReadTail(o Obj, n int64) Op { return Op{Kind: KReadTail, Store: o.Store, Key: o.Key, Len: n} }
 

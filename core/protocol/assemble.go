@@ -40,7 +40,7 @@ func (m *footerRead) run(t core.Turn, s *plan.Source, f *sourceFooter) bool {
 		return true
 	}
 	for ; int(m.replica) < len(s.Replicas); m.replica++ {
-		r, answered := m.call.Await(t, core.ReadRange(s.Replicas[m.replica], s.Footer.Off, s.Footer.Len))
+		r, answered := m.call.Await(t, core.ReadSourceFooter(s.Replicas[m.replica], s.Footer.Off, s.Footer.Len))
 		if !answered {
 			return false
 		}

@@ -30,6 +30,7 @@ type Cache struct {
 	fetches        map[core.Obj]*rangeFetch
 
 	footers footerCache
+	sources sourceCache
 	staging *Staging
 }
 
@@ -43,12 +44,13 @@ type smallRange struct {
 func (r smallRange) size() int64 { return int64(len(r.bytes)) + plan.StagedOverhead }
 
 // NewCache makes a cache of at most max bytes. A range of more than max/4 does not fit. Footers have room of
-// their own, of max/16 bytes.
+// their own, of max/16 bytes, and so have small settled objects, of max/8.
 func NewCache(max int64) *Cache {
 	return &Cache{
 		maxBytes: max, fetchShare: semaphore.NewWeighted(max / 4), aheadShare: semaphore.NewWeighted(max / 4),
 		ranges: map[core.Obj]*list.Element{}, fetches: map[core.Obj]*rangeFetch{},
 		footers: footerCache{maxBytes: max / 16, footers: map[core.Obj]*list.Element{}, recency: list.New(), bulk: map[string]bool{}},
+		sources: sourceCache{room: max / 8, objects: map[core.Obj]*cachedSource{}},
 	}
 }
 
@@ -57,6 +59,9 @@ func (c *Cache) StageIn(s *Staging) { c.staging = s }
 
 // inMemory returns bytes of a slot, and marks its range as read.
 func (c *Cache) inMemory(o core.Obj, off, n int64) ([]byte, bool) {
+	if isSettled(o) {
+		return c.sources.read(o, off, n)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.ranges[o]
@@ -120,6 +125,7 @@ func (c *Cache) forget(o core.Obj) {
 		return
 	}
 	c.footers.forget(o)
+	c.sources.forget(o)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.staging.forget(o)

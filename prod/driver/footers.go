@@ -124,6 +124,9 @@ func (d *Driver) readRange(ctx context.Context, op *core.Op) core.Reply {
 	if r, ok := c.footers.lookUp(op); ok {
 		return r
 	}
+	if op.Num == core.WithRecords && isSettled(op.Obj()) {
+		d.fetchSource(ctx, op.Obj(), op.Off+op.Len)
+	}
 	b, ok := c.read(op.Obj(), op.Off, op.Len)
 	if !ok && op.Off+op.Len <= sizes.Limit[int64](smallSlot, 1<<10) && isSlot(op.Obj()) {
 		within, cancel := context.WithTimeout(ctx, d.readTimeout())

@@ -50,6 +50,8 @@ func (d *Driver) sendRewrite(ctx context.Context, s *boundedStore, op *core.Op) 
 		if reply.Outcome == core.Refused && reply.Val == "" && isLate {
 			body.expiry = time.AfterFunc(d.serviceTime(), func() { d.lateBodies.CompareAndDelete(id, body) })
 			d.lateBodies.Store(id, body)
+		} else {
+			d.options.Cache.dropSources(op.Body)
 		}
 	}()
 	if body.buffered && core.BodySize(op.Body) > 2*d.options.Buffer { // Without multipart uploads, it is a whole object.

@@ -3,6 +3,7 @@
 //
 //	gate.go      admits operations, and holds replies until the change log has them
 //	flush.go     writes the change log
+//	announces.go lets the announces of rewrites share a flush
 //	changes.go   spares the flushes of a busy process their scans
 //	check.go     compares etcd with the buckets
 //	term.go      makes etcd, and no copy of it, the writer of the change log
@@ -25,7 +26,6 @@ import (
 
 	"nova/core"
 	"nova/core/backup"
-	"nova/internal/retry"
 	"nova/prod/driver"
 	"nova/prod/meta"
 )
@@ -80,6 +80,7 @@ type Gate struct {
 	answered   map[core.Store]given // to the last question of a restore
 	term       term
 	flushes    flushes
+	announces  *announces // that wait for others; or nil
 	lease      backup.ReadLease
 	chains     map[string][2]uint64 // the newest epochs of the stars whose lease is announced
 	floor      floor
@@ -239,14 +240,10 @@ func (g *Gate) judge(op *core.Op, reply *core.Reply) (unlogged int64, trusted bo
 	return g.rules.Holds(op, reply), g.rules.Trusts(&g.Env.Dials, g.Now(), op)
 }
 
-// announcesPerPoll divides Dials.PollEvery: so long an announce waits for others, 10 ms by default.
-// That is short, because the driver has already gathered those of small rewrites.
-const announcesPerPoll = 500
-
 // Hold returns a reply once a machine may see it, or Unknown.
 func (g *Gate) Hold(ctx context.Context, op *core.Op, reply core.Reply) core.Reply {
-	if backup.Announces(op) && reply.Outcome == core.OK { // No client waits, so the announces of a moment share a PUT.
-		_ = retry.Sleep(ctx, duration(g.Env.Dials.PollEvery)/announcesPerPoll)
+	if backup.Announces(op) && reply.Outcome == core.OK {
+		g.gatherAnnounces(ctx)
 	}
 	if backup.NeedsLease(op) && !g.awaitLease(ctx) {
 		return unknown
