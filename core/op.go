@@ -126,8 +126,18 @@ func ReadRange(o Obj, off, n int64) Op {
 	return Op{Kind: KReadRange, Store: o.Store, Key: o.Key, Off: off, Len: n}
 }
 
-// WithRecords is the Num of a ReadRange after which the object's records will be copied.
-const WithRecords = 1
+// The Num of a ReadRange tells a host how to use its cache.
+const (
+	WithRecords = 1 // the object's records will be copied next
+	Uncached    = 2 // only the store may answer
+)
+
+// ReadUncached is ReadRange for a machine that asks what this very store has.
+func ReadUncached(o Obj, off, n int64) Op {
+	op := ReadRange(o, off, n)
+	op.Num = Uncached
+	return op
+}
 
 // ReadSourceFooter is ReadRange for a source of a rewrite. A host may fetch a small object's records with the same request.
 func ReadSourceFooter(o Obj, off, n int64) Op {

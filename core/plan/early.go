@@ -48,13 +48,6 @@ func ChecksSpread(d *core.Dials, c *format.Chunk) bool {
 // size trigger: 8 KiB. A stream with less in each batch is spread long before it has enough for an object.
 func LeastToCross(d *core.Dials) int64 { return d.SizeTrigger / int64(2*d.SpreadSlots) }
 
-// MayRipenForReader reports whether a batch of so many chunks is small enough to be ripened because a client
-// reads one of its streams. That rewrites all its streams. The limit is 7,500, or 15 seconds of Dials.AbsorbRate.
-func MayRipenForReader(d *core.Dials, chunks int64) bool {
-	const seconds = 15
-	return chunks <= seconds*int64(d.AbsorbRate)
-}
-
 // isSpread reports whether span rows name so many slots that they are slow to read, and lie
 // within Candidates.Reach.
 func isSpread(d *core.Dials, rows []RefRow, reach uint64) bool {

@@ -3,7 +3,6 @@ package plan
 import (
 	"testing"
 
-	"nova/core"
 	"nova/core/format"
 )
 
@@ -15,15 +14,6 @@ func TestTrimRow(t *testing.T) {
 	} {
 		if got := TrimRow(&row, watermark); got != want {
 			t.Errorf("watermark %d: %+v, want %+v", watermark, got, want)
-		}
-	}
-}
-
-func TestAReaderRipensOnlyASmallBatch(t *testing.T) {
-	for rate, most := range map[int]int64{500: 7500, 2: 30} {
-		d := core.Dials{AbsorbRate: rate}
-		if !MayRipenForReader(&d, most) || MayRipenForReader(&d, most+1) {
-			t.Errorf("with an absorb rate of %d, the limit is not %d chunks", rate, most)
 		}
 	}
 }

@@ -46,9 +46,9 @@ func RowBudget(s core.Space) int64 { return max(s.MostRows/3, s.InUse/4/spanByte
 // rewrite also takes the records of later batches.
 type Backlog struct {
 	From, Last string // keys of the first and the last marker
-	Chunks     int64
-	Cause      Cause // ChooseRounds sets it
+	Cause      Cause  // ChooseRounds sets it
 
+	chunks   int64
 	rows     int64
 	staged   int64  // bytes in the fetch cache
 	streams  int64  // the most that the star has had in memory
@@ -76,7 +76,7 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 		}
 	}
 	load := cmp.Or(b.Load, most)
-	l.Chunks, l.rows, l.staged = l.Chunks+most.Rows, l.rows+load.Rows, l.staged+load.Staged
+	l.chunks, l.rows, l.staged = l.chunks+most.Rows, l.rows+load.Rows, l.staged+load.Staged
 	l.streams = max(l.streams, cmp.Or(load.Streams, math.MaxInt64))
 }
 
@@ -89,7 +89,7 @@ func (l *Backlog) AddHead(head *format.ChainHead) {
 }
 
 // spans is how much of the metastore the backlog fills, in rows of one span.
-func (l *Backlog) spans() int64 { return l.rows + max(l.Chunks-l.rows, 0)/spansPerRowCost }
+func (l *Backlog) spans() int64 { return l.rows + max(l.chunks-l.rows, 0)/spansPerRowCost }
 
 // isPaidFor reports whether a round would add at most a tenth to the PUTs of the slots that it frees. It rewrites each
 // stream once, and each of those has a row and was in the star's memory.

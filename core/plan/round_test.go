@@ -21,7 +21,7 @@ func TestTheLargestBacklogsMakeRoom(t *testing.T) {
 	}{
 		{49, 0, Backlog{From: "more", rows: 194}, nil},
 		{49, 0, Backlog{From: "more", rows: 195}, []string{"large"}},
-		{49, 0, Backlog{From: "more", rows: 100, Chunks: 100 + 8*95}, []string{"large"}},
+		{49, 0, Backlog{From: "more", rows: 100, chunks: 100 + 8*95}, []string{"large"}},
 		{50, 0, Backlog{}, []string{"large"}},
 		{80, 0, Backlog{}, []string{"large", "small"}},
 		{0, 0, Backlog{From: "more", staged: 2999, lingered: true}, nil},

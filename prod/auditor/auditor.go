@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"time"
-
-	"golang.org/x/time/rate"
 
 	"nova/core"
 	"nova/core/duty"
@@ -23,8 +20,8 @@ import (
 type Config struct {
 	ID    string
 	Cache int64 // bytes of the fetch cache; 0 is 256 MiB
-	// StagingBytes bounds a temporary file in StagingDir for the slots that the fetch cache has no room
-	// for; 0 is no file. "" is the system's directory for temporary files.
+	// StagingBytes bounds a temporary file in StagingDir for slots: see driver.Staging. 0 is no file, and "" is the
+	// system's directory for temporary files.
 	StagingBytes int64
 	StagingDir   string
 	StagingFile  driver.StagingFile // unless nil, it is used in place of the temporary file
@@ -95,10 +92,14 @@ func Start(c *cluster.Cluster, cfg Config) (*Auditor, error) {
 	a.cancel = cancel
 	c.Running.Add(ctx, "auditor "+cfg.ID)
 	c.Auditing.FetchCache.Store(cache)
+	if c.Endpoint.About().Networked {
+		c.Auditing.LocalCopy.Store(staging)
+	}
 	go func() {
 		defer close(a.done)
 		defer c.Auditing.FetchCache.CompareAndSwap(cache, nil)
 		defer staging.Close()
+		defer c.Auditing.LocalCopy.CompareAndSwap(staging, nil)
 		defer c.Auditing.End(a.Host.Env.Process)
 		// Beside it, what makes it prompt; a breach of the machine's contract ends that too.
 		watching, stop := context.WithCancel(ctx)
@@ -111,6 +112,7 @@ func Start(c *cluster.Cluster, cfg Config) (*Auditor, error) {
 		watch.Go(func() { keepBackups(watching, c, a.Host, a.diary, cfg.IdleBackupEvery, log) })
 		env := a.Host.Env
 		watch.Go(func() { a.keepScrubbing(watching, c, &env, log) })
+		watch.Go(func() { keepErasing(watching, c.Metadata, staging) })
 		watch.Go(func() { pauses.keep(watching, c, log) })
 		for _, store := range c.StoreNames() {
 			watch.Go(func() { c.WatchBucket(watching, store) })
@@ -142,27 +144,6 @@ func planWithin(d *core.Dials, bytesPerSecond float64) {
 	bytes := bytesPerSecond * float64(d.OrphanGrace/4) / 1000
 	d.MemberWidth = max(1, int(min(bytes/float64(d.OutputCap), float64(d.MemberWidth))))
 	d.StagedBytes = int64(min(max(bytes, float64(d.SizeTrigger)), float64(d.StagedBytes)))
-}
-
-// newStaging returns nil if the auditor has no staging file. It works without one, at a higher cost.
-func newStaging(cfg *Config, log *slog.Logger) *driver.Staging {
-	if cfg.StagingBytes <= 0 {
-		return nil
-	}
-	rarely := rate.Sometimes{Interval: 10 * time.Minute}
-	warn := func(err error) {
-		rarely.Do(func() {
-			log.Warn("slots cannot be staged on disk, so rewrites of small streams send more requests: give --staging-dir a writable directory with room for --staging-mib", "err", err)
-		})
-	}
-	if cfg.StagingFile != nil {
-		return driver.NewStagingIn(cfg.StagingFile, cfg.StagingBytes, warn)
-	}
-	staging, err := driver.NewStaging(cfg.StagingDir, cfg.StagingBytes, warn)
-	if err != nil {
-		warn(err)
-	}
-	return staging
 }
 
 // Name is the name that the auditor was given.

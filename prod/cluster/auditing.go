@@ -20,6 +20,8 @@ type Auditing struct {
 
 	BackupOvertaken atomic.Bool                  // by compaction, at the last attempt
 	FetchCache      atomic.Pointer[driver.Cache] // of the newest auditor, while it runs
+	// LocalCopy is its staging file, if the slots are behind a network. The process's stars write to it, and readers read it.
+	LocalCopy atomic.Pointer[driver.Staging]
 }
 
 // Note hears what an auditor notes of a queue.

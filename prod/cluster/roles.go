@@ -113,7 +113,7 @@ func (c *Cluster) StarHost(id string, ttl core.Ms, blobs driver.Blobs, tally *Co
 	if err != nil {
 		return nil, err
 	}
-	d.Blobs, d.Joins = blobs, serve.IsExpiry
+	d.Blobs, d.Joins, d.LocalCopy = blobs, serve.IsExpiry, c.Auditing.LocalCopy.Load
 	return d.finish(asStar)
 }
 
@@ -131,7 +131,7 @@ func (c *Cluster) ReaderHost(p ReaderParts, tally *Counters) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.Sinks, d.Stores, d.Now = p.Sinks, p.Stores, p.Now
+	d.Sinks, d.Stores, d.Now, d.LocalCopy = p.Sinks, p.Stores, p.Now, c.Auditing.LocalCopy.Load
 	d.Widths.Fetches, d.FetchWaits = p.Fetches, c.Memory.Meters.Of(budget.StoreConnections)
 	d.Widths.Gets = 2 // When etcd is slow, more reads share a request.
 	if !c.Endpoint.About().Networked {

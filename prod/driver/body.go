@@ -244,7 +244,12 @@ func (d *Driver) sendBody(ctx context.Context, op *core.Op) core.Reply {
 		return unknown
 	}
 	defer s.writes.leave()
-	return d.sendIntact(ctx, s, op, &preparedBody{buffered: d.isBuffered(op, 0), bytes: d.intactBlobs(op.Body)})
+	body := &preparedBody{buffered: d.isBuffered(op, 0), bytes: d.intactBlobs(op.Body)}
+	reply := d.sendIntact(ctx, s, op, body)
+	if reply.Outcome == core.OK {
+		d.copyLocally(op, body.bytes)
+	}
+	return reply
 }
 
 // intactBlobs returns the pieces of a slot of long chunks, which need no further copy. It leaves any other body,

@@ -25,6 +25,7 @@ type Driver struct {
 	bytes      *admission
 
 	scans, txns  gate // of the metastore
+	copying      gate // slots on their way to Options.LocalCopy
 	smallUploads smallUploads
 	lateBodies   sync.Map // *preparedBody by bodyID
 
@@ -48,6 +49,7 @@ func New(o Options) (*Driver, error) {
 	d.nudges = map[core.Branch]chan struct{}{}
 	d.ctx, d.stop = context.WithCancel(context.Background())
 	d.scans, d.txns = make(gate, o.Widths.Scans), make(gate, o.Widths.Txns)
+	d.copying = make(gate, concurrentCopies)
 	d.getBatches, d.ackBatches = &getBatcher{driver: d}, &getBatcher{driver: d}
 	d.stores = make(map[core.Store]*boundedStore, len(o.Stores))
 	for name, s := range o.Stores {

@@ -108,7 +108,7 @@ const smallSlot = 64 << 10
 
 // tryCachedFooter answers the read of a footer if that needs no wait, and reports whether it has.
 func (d *Driver) tryCachedFooter(op *core.Op) (core.Reply, bool) {
-	if op.Kind != core.KReadRange || d.options.Cache == nil || d.options.Retired(op.Store) {
+	if op.Kind != core.KReadRange || op.Num == core.Uncached || d.options.Cache == nil || d.options.Retired(op.Store) {
 		return core.Reply{}, false
 	}
 	reply, ok := d.options.Cache.footers.lookUp(op)
@@ -118,7 +118,7 @@ func (d *Driver) tryCachedFooter(op *core.Op) (core.Reply, bool) {
 // readRange reads a footer, from the cache if the cache holds the footer or its object.
 func (d *Driver) readRange(ctx context.Context, op *core.Op) core.Reply {
 	c := d.options.Cache
-	if c == nil {
+	if c == nil || op.Num == core.Uncached {
 		return d.readStore(ctx, op)
 	}
 	if r, ok := c.footers.lookUp(op); ok {

@@ -44,6 +44,9 @@ type Options struct {
 	// every run of pieces is read with a request of its own, and none is sent ahead. Drivers
 	// with the same dials may share a cache.
 	Cache *Cache
+	// LocalCopy returns the file that gets the small range of each slot that the driver writes, and that fetches
+	// into Sinks read first. It must not block. It may be nil, or return nil.
+	LocalCopy func() *Staging
 	// Bytes bounds the bytes a second that the process fetches; nil is no bound.
 	Bytes *Budget
 	// BeginsOutput selects a KGet that precedes the intent of each rewrite's output. While Bytes is far behind, that
@@ -144,6 +147,9 @@ func (o *Options) checkAndFillDefaults() error {
 	}
 	if o.Retired == nil {
 		o.Retired = func(core.Store) bool { return false }
+	}
+	if o.LocalCopy == nil {
+		o.LocalCopy = func() *Staging { return nil }
 	}
 	if o.Tries <= 0 {
 		o.Tries = 4

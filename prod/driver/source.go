@@ -186,6 +186,9 @@ func (d *Driver) fetchToSink(ctx context.Context, op *core.Op) core.Reply {
 // fetchBytes reads the bytes of a fetch, from the cache or from the store, and checks
 // their checksum.
 func (d *Driver) fetchBytes(ctx context.Context, store *boundedStore, op *core.Op) ([]byte, error) {
+	if b, ok := d.readLocally(op); ok {
+		return b, nil
+	}
 	o := op.Obj()
 	if b, ok := d.options.Cache.read(o, op.Off, op.Len); ok {
 		if checksum(b) == op.CRC {

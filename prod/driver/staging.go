@@ -5,18 +5,22 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"os"
-	"slices"
 	"sync"
 
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/plan"
+	"nova/internal/shipped"
 )
 
-// Staging is a temporary file that takes the small ranges for which a Cache has no memory. The file is a
-// ring: a new slot overwrites the oldest. It has no name, so nothing is left of it after a crash.
-// A slot that cannot be written or read is simply fetched again. The methods of nil do nothing.
+// Staging is a temporary file with the small ranges of slots: those for which a Cache has no memory, and those that
+// the process's stars have written (see Options.LocalCopy). The file is a ring: a new slot overwrites the oldest. It has no
+// name, so nothing is left of it after a crash. A slot that cannot be written or read is simply fetched again. The
+// methods of nil do nothing.
+//
+// Invariant: each byte of the file is zero, or belongs to a slot of the index. So Erase leaves no record behind.
 type Staging struct {
 	file   StagingFile
 	size   int64
@@ -24,9 +28,16 @@ type Staging struct {
 	admit  func() error // may be nil
 
 	mu      sync.RWMutex
-	written int64 // bytes so far, with those that were skipped at the end of the file
-	swept   int64 // written, when pages without a slot were last dropped
-	pages   map[pageKey]*stagedPage
+	written int64                   // bytes so far, with those that were skipped at the end of the file
+	swept   int64                   // written, when pages without a slot were last dropped
+	oldest  int64                   // no slot lies before it; counts as written does
+	pages   map[pageKey]*stagedPage // nil: the file is closed
+}
+
+// Chain names a chain of slots. The replicas of a slot are alike, so the file has one copy for all stores.
+type Chain struct {
+	Star  string
+	Epoch uint64
 }
 
 // StagingFile is what Staging needs of a file.
@@ -45,23 +56,24 @@ const (
 )
 
 type pageKey struct {
-	store       core.Store
-	name        string // of the star; or the key of an object that is no slot
-	epoch, page uint64
+	Chain
+	page uint64
 }
 
-type stagedPage struct {
-	at    [pageSlots]int64 // counts as Staging.written does
-	start [pageSlots]int64 // of the range in its slot
-	len   [pageSlots]int32 // 0: the file lacks the slot
+type stagedPage [pageSlots]stagedSlot
+
+type stagedSlot struct {
+	at       int64 // counts as Staging.written does
+	start    int64 // of the range in its slot
+	len      int32 // 0: the file lacks the slot
+	unusable bool  // a write has failed: the bytes only wait to be erased
 }
 
-func pageOf(o core.Obj) (_ pageKey, index uint64) {
+func (x *stagedSlot) end() int64 { return x.at + int64(x.len) }
+
+func pageOf(o core.Obj) (_ pageKey, index uint64, isSlot bool) {
 	star, epoch, slot, err := keys.ParseSlot(o.Key)
-	if err != nil {
-		return pageKey{store: o.Store, name: o.Key}, 0
-	}
-	return pageKey{o.Store, star, epoch, slot / pageSlots}, slot % pageSlots
+	return pageKey{Chain{star, epoch}, slot / pageSlots}, slot % pageSlots, err == nil
 }
 
 // NewStaging makes a file in a directory that grows to at most size bytes. failed is told of each
@@ -94,14 +106,27 @@ func (s *Staging) YieldTo(admit func() error) {
 
 // Close frees the file's space.
 func (s *Staging) Close() {
-	if s != nil {
-		_ = s.file.Close() // Nothing in it is needed.
+	if s == nil {
+		return
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pages = nil
+	_ = s.file.Close() // Nothing in it is needed.
 }
 
-func (s *Staging) add(r smallRange) {
+// add puts a range into the file, over the oldest ones.
+func (s *Staging) add(r smallRange) { s.addWithin(r, math.MaxInt64) }
+
+// addSpare is add for a range that nobody has asked for yet. It displaces nothing, because a round of rewrites may
+// be reading the oldest slots.
+func (s *Staging) addSpare(r smallRange) { s.addWithin(r, shipped.StagedBytes(0, s.size)) }
+
+// addWithin adds a range, unless the slots would then take more than so many bytes of the ring.
+func (s *Staging) addWithin(r smallRange, most int64) {
 	n := int64(len(r.bytes))
-	if s == nil || n > s.size {
+	key, i, isSlot := pageOf(r.slot)
+	if s == nil || n > s.size || !isSlot {
 		return
 	}
 	if s.admit != nil && s.admit() != nil {
@@ -109,34 +134,63 @@ func (s *Staging) add(r smallRange) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.written-s.swept > s.size/8 {
-		maps.DeleteFunc(s.pages, func(_ pageKey, p *stagedPage) bool { return s.isOverwritten(slices.Max(p.at[:])) })
-		s.swept = s.written
-	}
-	at := s.written
-	if left := s.size - at%s.size; left < n {
-		at += left
-	}
-	s.written = at + n
-	key, i := pageOf(r.slot)
-	if s.pages[key] == nil {
-		s.pages[key], s.written = &stagedPage{}, at+max(n, min(pageBytes, s.size))
-	}
-	if _, err := s.file.WriteAt(r.bytes, at%s.size); err != nil {
-		s.failed(err)
+	if _, held := s.find(r.slot, r.start, n); held || s.pages == nil || s.written+n-s.oldest > most {
 		return
 	}
-	s.pages[key].at[i], s.pages[key].start[i], s.pages[key].len[i] = at, r.start, int32(n)
+	if s.written-s.swept > s.size/8 {
+		s.sweep()
+	}
+	takes := n
+	if s.pages[key] == nil {
+		s.pages[key], takes = &stagedPage{}, max(n, min(pageBytes, s.size))
+	}
+	x, at := &s.pages[key][i], s.written
+	if left := s.size - at%s.size; left < takes {
+		at += left
+	}
+	// What is skipped must not keep the bytes of the ring's last turn.
+	if !s.erase(x) || !s.zero(max(s.written, s.size), at) || !s.zero(max(at+n, s.size), at+takes) {
+		return
+	}
+	s.written = at + takes
+	*x = stagedSlot{at: at, start: r.start, len: int32(n), unusable: !s.write(r.bytes, at)}
+}
+
+// sweep erases what failed writes have left, drops the pages that have no bytes in the file, and finds the
+// oldest slot. s.mu is held.
+func (s *Staging) sweep() {
+	s.swept, s.oldest = s.written, s.written
+	maps.DeleteFunc(s.pages, func(_ pageKey, p *stagedPage) bool {
+		isEmpty := true
+		for i := range p {
+			if p[i].unusable {
+				s.erase(&p[i])
+			}
+			if p[i].len > 0 && !s.isOverwritten(p[i].end()-1) {
+				s.oldest, isEmpty = min(s.oldest, p[i].at), false
+			}
+		}
+		return isEmpty
+	})
+}
+
+// write reports whether it has written some bytes at a position of the ring. s.mu is held.
+func (s *Staging) write(b []byte, at int64) bool {
+	_, err := s.file.WriteAt(b, at%s.size)
+	if err != nil {
+		s.failed(err)
+	}
+	return err == nil
 }
 
 func (s *Staging) isOverwritten(at int64) bool { return at < s.written-s.size }
 
 // find returns where the file has some bytes of a slot. s.mu is held.
 func (s *Staging) find(o core.Obj, off, n int64) (at int64, ok bool) {
-	key, i := pageOf(o)
-	if p := s.pages[key]; p != nil && !s.isOverwritten(p.at[i]) {
-		off -= p.start[i]
-		return p.at[i]%s.size + off, off >= 0 && off+n <= int64(p.len[i])
+	key, i, isSlot := pageOf(o)
+	if p := s.pages[key]; isSlot && p != nil && !p[i].unusable && !s.isOverwritten(p[i].at) {
+		off -= p[i].start
+		return p[i].at%s.size + off, off >= 0 && off+n <= int64(p[i].len)
 	}
 	return 0, false
 }
@@ -157,6 +211,18 @@ func (s *Staging) read(o core.Obj, off, n int64) ([]byte, bool) {
 		return nil, false
 	}
 	s.mu.RLock()
+	return s.readAndUnlock(o, off, n)
+}
+
+// tryRead is read for a client, who gets the bytes from the bucket rather than wait for a write to the disk.
+func (s *Staging) tryRead(o core.Obj, off, n int64) ([]byte, bool) {
+	if s == nil || !s.mu.TryRLock() {
+		return nil, false
+	}
+	return s.readAndUnlock(o, off, n)
+}
+
+func (s *Staging) readAndUnlock(o core.Obj, off, n int64) ([]byte, bool) {
 	at, ok := s.find(o, off, n)
 	if !ok {
 		s.mu.RUnlock()
@@ -169,19 +235,4 @@ func (s *Staging) read(o core.Obj, off, n int64) ([]byte, bool) {
 		s.forget(o)
 	}
 	return b, err == nil
-}
-
-func (s *Staging) forget(o core.Obj) {
-	if s == nil {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	key, i := pageOf(o)
-	if p := s.pages[key]; p != nil {
-		p.len[i] = 0
-		if slices.Max(p.len[:]) == 0 {
-			delete(s.pages, key)
-		}
-	}
 }

@@ -3,6 +3,7 @@ package driver
 import (
 	"bytes"
 	"os"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -39,6 +40,73 @@ func TestStagingIsARing(t *testing.T) {
 			t.Fatalf("the file: %v, %v; in the directory: %v", info, err, files)
 		}
 	})
+}
+
+// failingFile is a staging file whose writes can fail half way.
+type failingFile struct {
+	bytes []byte
+	fails bool
+}
+
+func (f *failingFile) ReadAt(b []byte, off int64) (int, error) { return copy(b, f.bytes[off:]), nil }
+func (f *failingFile) Close() error                            { return nil }
+
+func (f *failingFile) WriteAt(b []byte, off int64) (int, error) {
+	if f.fails {
+		return copy(f.bytes[off:off+int64(len(b))], b[:len(b)/2]), os.ErrInvalid
+	}
+	return copy(f.bytes[off:off+int64(len(b))], b), nil
+}
+
+// Each slot consists of one value, which no other has.
+func TestStagingKeepsNoByteOfAnErasedSlot(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		file := &failingFile{bytes: make([]byte, 6*pageBytes+100)}
+		s, added := NewStagingIn(file, int64(len(file.bytes)), func(error) {}), 0
+		const spacing = 11 // Some slots share a page of the index.
+		for range rapid.IntRange(1, 60).Draw(t, "steps") {
+			file.fails = rapid.IntRange(0, 5).Draw(t, "failure") == 5
+			slot := rapid.IntRange(max(added-2, 0), added).Draw(t, "slot")
+			r := smallRange{slotObj(slot * spacing), 7, bytes.Repeat([]byte{byte(slot + 1)}, rapid.IntRange(1, 2*pageBytes).Draw(t, "length"))}
+			added = max(added, slot+1)
+			switch rapid.IntRange(0, 4).Draw(t, "verb") {
+			case 0, 1:
+				s.add(r)
+			case 2:
+				s.addSpare(r)
+			case 3:
+				s.forget(r.slot)
+			case 4:
+				file.fails = false
+				dead := rapid.IntRange(0, added).Draw(t, "dead")
+				s.Erase(t.Context(), 0, func(_ Chain, slot uint64) bool { return slot < uint64(dead*spacing) })
+				if i := slices.IndexFunc(file.bytes, func(b byte) bool { return b != 0 && int(b) <= dead }); i >= 0 {
+					t.Fatalf("slot %d is erased, and still has byte %d of the file", file.bytes[i]-1, i)
+				}
+			}
+		}
+	})
+}
+
+func TestALocalCopyDisplacesNothing(t *testing.T) {
+	const slotBytes, slots = pageBytes, 16
+	s := NewStagingIn(&failingFile{bytes: make([]byte, slots*slotBytes)}, slots*slotBytes, func(err error) { t.Error(err) })
+	copyAndCount := func(from int) (held int) {
+		for i := from; i < from+2*slots; i++ {
+			s.addSpare(smallRange{slotObj(i), 0, make([]byte, slotBytes)})
+		}
+		for s.holds(slotObj(from+held), 0, slotBytes) {
+			held++
+		}
+		return held
+	}
+	if first, second := copyAndCount(0), copyAndCount(100); first != slots*7/8 || second != 0 {
+		t.Errorf("the file takes the first %d slots, and then %d more", first, second)
+	}
+	s.Erase(t.Context(), 0, func(_ Chain, slot uint64) bool { return slot < 5 })
+	if held := copyAndCount(200); held != 5 || !s.holds(slotObj(5), 0, slotBytes) {
+		t.Errorf("the file takes %d slots in place of five", held)
+	}
 }
 
 func TestStagingYieldsToAFullDisk(t *testing.T) {
@@ -103,7 +171,9 @@ func TestAStagedSlotIsFetchedAgainOnlyIfTheFileFails(t *testing.T) {
 		if n := fetches("3"); n != 10 {
 			t.Errorf("%d slots are fetched after ten were found damaged", n)
 		}
-		staging.Close()
+		if err := staging.file.Close(); err != nil {
+			t.Fatal(err)
+		}
 		if fetches("4") < 60 || fetches("5") < 60 || failures.Load() == 0 {
 			t.Errorf("a file that fails gives slots, or %d failures are reported", failures.Load())
 		}

@@ -66,9 +66,6 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 		if err != nil || p.Next <= next {
 			return readahead.Part{}, err
 		}
-		if page != (Page{}) { // Only clients read pages. A scrub or an export should not cause rewrites.
-			s.scattered.Read(id, p.Extents)
-		}
 		planned = max(planChunks(), planChunks()*((p.Next-next)/uint64(max(1, len(p.Extents)))))
 		return readahead.Part{Extents: p.Extents, Until: p.Until, Take: s.unlessExpired(ctx, id, p.MaxAge, p.Extents, f)}, nil
 	}

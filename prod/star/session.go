@@ -19,7 +19,6 @@ import (
 	"nova/prod/pressure"
 	"nova/prod/star/readahead"
 	"nova/prod/star/records"
-	"nova/prod/star/scattered"
 )
 
 // Session runs the verbs of a stream's life and reads streams, one call at a time
@@ -35,8 +34,7 @@ type Session struct {
 	footers knownFooters
 	creates creates
 
-	suspects  suspects
-	scattered *scattered.Streams
+	suspects suspects
 
 	life  context.Context // ends with Close
 	end   context.CancelFunc
@@ -64,7 +62,6 @@ func NewSessionAt(c *cluster.Cluster, tally *cluster.Counters, now func() core.M
 		return nil, fmt.Errorf("make a session: %w", err)
 	}
 	s.host.Env.Dials.FootersAbreast = readahead.Width // serve.Fetch takes its width from this dial.
-	s.scattered = &scattered.Streams{Life: s.life, Dials: &s.host.Env.Dials, Now: c.Now, Rows: s, Plan: s.PlanRead, Log: c.Log}
 	return s, nil
 }
 

@@ -82,7 +82,7 @@ func DrawTwins(seed uint64, neighbour Neighbour, long, wait core.Ms) *Twins {
 }
 
 // DrawReaderTwins returns twins that a whole server can afford, whose neighbour reads the quiet streams. After two
-// thirds of the age cap these lie in so many slots that a read would have a small batch rewritten.
+// thirds of the age cap each of these lies in over 64 slots.
 func DrawReaderTwins(seed uint64) *Twins {
 	r := rand.New(rand.NewPCG(seed, 1))
 	const tick, wait = 10 * Second, 18 * Minute

@@ -27,7 +27,7 @@ var servingPath = []string{
 // host are all counted packages. The adapters of real stores have conformance suites instead.
 var host = slices.Concat(servingPath, []string{
 	"prod/cluster", "prod/star", "prod/auditor", "prod/admin", "prod/restore", "prod/seeds", "prod/auditlog", "prod/restore/dryrun", "prod/star/records",
-	"prod/admin/salvage", "prod/meta", "prod/star/scattered", "prod/star/tails",
+	"prod/admin/salvage", "prod/meta", "prod/star/tails",
 	"prod/admin/verify", "prod/budget", "prod/cache", "prod/store/dir", "prod/driver", "prod/mirror", "prod/server",
 	"prod/access", "prod/roster", "prod/transfer",
 })
