@@ -61,3 +61,15 @@ func (c *Buckets) UncachedStores() map[core.Store]driver.ObjectStore {
 	}
 	return all
 }
+
+// ReaderRoutes is Routes for the reads of clients. Through an object cache, those are not on this process's bill.
+func (c *Buckets) ReaderRoutes() map[core.Store]driver.ObjectStore {
+	if len(c.caches) > 0 {
+		return c.Routes
+	}
+	all := make(map[core.Store]driver.ObjectStore, len(c.Routes))
+	for name, route := range c.Routes {
+		all[name] = c.Endpoint.ForReaders(route)
+	}
+	return all
+}

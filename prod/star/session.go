@@ -57,7 +57,7 @@ func NewSessionAt(c *cluster.Cluster, tally *cluster.Counters, now func() core.M
 	cache := readahead.NewCache(memory.ReadCache, time.Duration(c.Dials.FooterLife)*time.Millisecond)
 	s.reader = &readahead.Reader{Memory: memory.Reads, Cache: cache, Plan: s.PlanRead, Fetch: s.fetchExtents}
 	var err error
-	s.host, err = c.ReaderHost(cluster.ReaderParts{Sinks: s.sinks, Stores: cache.Stores(c.Routes), Fetches: readConnections(memory), Now: now}, tally)
+	s.host, err = c.ReaderHost(cluster.ReaderParts{Sinks: s.sinks, Stores: cache.Stores(c.ReaderRoutes()), Fetches: readConnections(memory), Now: now}, tally)
 	if err != nil {
 		return nil, fmt.Errorf("make a session: %w", err)
 	}

@@ -2,8 +2,10 @@ package status
 
 import (
 	"fmt"
+	"strings"
 
 	"nova/internal/human"
+	"nova/prod/store"
 )
 
 // Prices are what a store charges for 1,000 requests, in dollars. Deletes are taken to be free.
@@ -19,9 +21,11 @@ const secondsPerMonth = 30 * 24 * 3600
 
 // monthly returns the cost of 30 days of requests, given as rates a second by kind.
 func (p Prices) monthly(rates map[string]float64) float64 {
-	puts := rates["put"] + rates["copy"] + rates["post"] + rates["list"]
-	gets := rates["get"] + rates["head"]
-	return (puts*p.Put + gets*p.Get) / 1000 * secondsPerMonth
+	return p.monthlyOf(store.Billed{Puts: rates["put"] + rates["copy"] + rates["post"] + rates["list"], Gets: rates["get"] + rates["head"]})
+}
+
+func (p Prices) monthlyOf(rates store.Billed) float64 {
+	return (rates.Puts*p.Put + rates.Gets*p.Get) / 1000 * secondsPerMonth
 }
 
 // price sets the monthly cost of the requests. Without prices it uses the default ones.
@@ -31,6 +35,23 @@ func (u *Usage) price(given *Prices) {
 		p = *given
 	}
 	u.PutPrice, u.GetPrice, u.MonthlyCost = p.Put, p.Get, p.monthly(u.averaged)
+	u.CostOf = map[string]float64{}
+	for purpose := range store.Purposes {
+		u.CostOf[purpose.String()] = max(p.monthlyOf(u.bill[purpose]), 0)
+	}
+}
+
+func (u *Usage) purposesLine() string {
+	var parts []string
+	for purpose := range store.Purposes {
+		parts = append(parts, fmt.Sprintf("%s $%.2f", purpose, u.CostOf[purpose.String()]))
+	}
+	line := strings.Join(parts, ", ")
+	const manySlots = 10 // a second
+	if u.bill[store.ForSlots].Puts >= manySlots {
+		line += ". A lower --slot-puts-per-second gives fewer slots, and slower appends"
+	}
+	return line
 }
 
 // costKnownAfter is when the minute over which a process measures its rates no longer includes its start.

@@ -73,12 +73,12 @@ func TestTheCostIsAveragedWhereAProcessKnowsItsPast(t *testing.T) {
 
 func TestTheStatusNamesTheSettingAgainstTheCommonestCause(t *testing.T) {
 	type rounds = map[plan.Cause]int64
-	const rest = ", 1000000 objects for about $9.00; 7 rows wait"
+	const rest = ", 1000000 objects; 7 rows wait"
 	for want, counted := range map[string]rounds{
 		"0 rounds in 24 hours" + rest:             nil,
 		"2 rounds in 24 hours (restart 2)" + rest: {plan.CauseRestart: 2},
 		"42 rounds in 24 hours (deletion 39, staging 3)" + rest + ". For fewer rounds, raise --erasure-delay": {plan.CauseStaging: 3, plan.CauseDeletion: 39},
-		"51 rounds in 24 hours (slots 48, staging 3)" + rest + ". For fewer rounds, raise --staging-mib":       {plan.CauseStaging: 3, plan.CauseSlots: 48},
+		"51 rounds in 24 hours (slots 48, staging 3)" + rest + ". For fewer rounds, raise --staging-mib":      {plan.CauseStaging: 3, plan.CauseSlots: 48},
 	} {
 		u := Usage{Rows: []RowUsage{{Kind: "spans", Rows: 7}}}
 		u.price(nil)

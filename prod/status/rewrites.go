@@ -10,12 +10,13 @@ import (
 	"nova/core/plan"
 	"nova/internal/remedy"
 	"nova/prod/auditlog"
+	"nova/prod/store"
 )
 
 // Rewrites explains the part of the bill that rewrites cause, by the last 24 hours.
 type Rewrites struct {
 	auditlog.Rewrites
-	Dollars     float64 `json:"dollars"`          // of those objects, estimated
+	Dollars     float64 `json:"dollars"`          // of a day's rewrites, at their average rate
 	WaitingRows int64   `json:"waiting_rows"`     // span rows
 	Advice      string  `json:"advice,omitempty"` // against the commonest cause of rounds
 	// MostWaitingRows is from how many of them a server with --take-over and Pebble begins a round for plan.CauseMemory.
@@ -23,12 +24,8 @@ type Rewrites struct {
 	MostWaitingRows int64 `json:"most_waiting_rows,omitempty"`
 }
 
-const (
-	// putsPerRewrite is what a rewrite in a round costs, in PUTs: its own, its GETs, and its share of the change log.
-	putsPerRewrite = 1.8
-	// fewRounds in a day are not worth any advice: the age cap alone causes one.
-	fewRounds = 2
-)
+// fewRounds in a day are not worth any advice: the age cap alone causes one.
+const fewRounds = 2
 
 // explainRewrites needs the prices and the rows.
 func (u *Usage) explainRewrites(counted auditlog.Rewrites, c *Config) {
@@ -37,7 +34,7 @@ func (u *Usage) explainRewrites(counted auditlog.Rewrites, c *Config) {
 		r.WaitingRows = u.Rows[i].Rows
 	}
 	if !u.unbilled {
-		r.Dollars = float64(r.Objects) * putsPerRewrite * u.PutPrice / 1000
+		r.Dollars = u.CostOf[store.ForRewrites.String()] / 30
 	}
 	for _, cause := range r.causes() {
 		if r.Rounds[cause] > fewRounds {
@@ -85,7 +82,7 @@ func (r *Rewrites) line() string {
 	if rounds > 0 {
 		line += " (" + strings.Join(causes, ", ") + ")"
 	}
-	line += fmt.Sprintf(", %s for about $%.2f; %s", count(r.Objects, "object", "objects"), r.Dollars, count(r.WaitingRows, "row waits", "rows wait"))
+	line += fmt.Sprintf(", %s; %s", count(r.Objects, "object", "objects"), count(r.WaitingRows, "row waits", "rows wait"))
 	if r.MostWaitingRows > 0 && r.Rounds[plan.CauseMemory] > 0 {
 		line += fmt.Sprintf(". A takeover loads every row, so with --take-over a round of the cause memory begins once %d or more wait", r.MostWaitingRows)
 	}

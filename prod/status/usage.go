@@ -45,6 +45,9 @@ type Usage struct {
 	PutPrice    float64 `json:"s3_dollars_per_1000_puts"`
 	GetPrice    float64 `json:"s3_dollars_per_1000_gets"`
 
+	// CostOf divides MonthlyCost by the name of each store.Purpose.
+	CostOf map[string]float64 `json:"s3_dollars_per_month_for"`
+
 	Rewrites Rewrites `json:"rewrites"`
 
 	Unreachable []string `json:"unreachable_stars,omitempty"` // by the reports of other stars
@@ -63,6 +66,7 @@ type Usage struct {
 	MetastoreDisk meta.Disk `json:"metastore_disk,omitzero"`
 
 	averaged    map[string]float64 // Requests, over the longest time that each process knows
+	bill        store.Bill         // the same, by purpose
 	averagedFor core.Ms            // the longest of those; 0: a minute
 	unbilled    bool               // the store charges for no request
 	observed    core.Ms            // the longest time that a process has measured
@@ -174,7 +178,7 @@ func usageOf(members []meta.Member, reports []usage.Report, quota int64) Usage {
 			}
 			u.averaged[kind] += rate
 		}
-		u.averagedFor = max(u.averagedFor, r.AveragedFor)
+		u.averagedFor, u.bill = max(u.averagedFor, r.AveragedFor), u.bill.Plus(r.Bill, 1)
 		if u.Uncompacted = max(u.Uncompacted, r.Uncompacted); r.Observed > longest.Observed {
 			longest = r
 		}
@@ -302,8 +306,8 @@ func (u *Usage) lines(metastore string) []usageLine {
 	if u.Estimated {
 		holds = append(holds, "all estimated from a sample")
 	}
-	for _, kind := range slices.Sorted(maps.Keys(u.Requests)) {
-		if rate := u.Requests[kind]; rate >= .05 {
+	for _, kind := range slices.Sorted(maps.Keys(u.averaged)) {
+		if rate := u.averaged[kind]; rate >= .05 {
 			requests = append(requests, fmt.Sprintf("%s %.1f/s", strings.ToUpper(kind), rate))
 		}
 	}
@@ -342,5 +346,9 @@ func (u *Usage) lines(metastore string) []usageLine {
 	if u.unbilled {
 		return lines
 	}
-	return append(lines, usageLine{"rewrites", u.Rewrites.line()}, usageLine{"S3 requests", s3}, usageLine{"S3 cost", cost})
+	lines = append(lines, usageLine{"rewrites", u.Rewrites.line()}, usageLine{"S3 requests", s3}, usageLine{"S3 cost", cost})
+	if u.observed >= costKnownAfter && u.bill != (store.Bill{}) {
+		lines = append(lines, usageLine{"of that, for", u.purposesLine()})
+	}
+	return lines
 }

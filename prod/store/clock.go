@@ -72,9 +72,8 @@ type dated struct {
 	renewed *reload.Credentials
 }
 
-// RoundTrip counts and sends a request, and notes the date of its answer.
+// RoundTrip sends a request, counts it if it is answered, and notes the date of its answer.
 func (d *dated) RoundTrip(r *http.Request) (*http.Response, error) {
-	d.counts.of(r).Add(1)
 	if _, ok := r.Body.(io.WriterTo); ok && r.Body != http.NoBody {
 		// The SDK closes a body once the answer begins, and its WriteTo then fails. net/http calls that
 		// to see that nothing is left, and would close the connection under the answer.
@@ -88,6 +87,9 @@ func (d *dated) RoundTrip(r *http.Request) (*http.Response, error) {
 	sent := d.clock.mono()
 	resp, err := d.next.RoundTrip(r)
 	d.renewed.Observe(resp, err)
+	if err == nil {
+		d.counts.add(r)
+	}
 	if err == nil && r.ContentLength <= 0 { // the answer to an upload comes long after it was sent
 		d.clock.noteDate(resp.Header.Get("Date"), sent, d.clock.mono())
 	}

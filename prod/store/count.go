@@ -7,11 +7,20 @@ import (
 	"nova/prod/store/provider"
 )
 
-// requestCounts counts HTTP requests by the kinds that providers price.
+// requestCounts counts the HTTP requests that a store has answered, by the kinds that providers price.
 type requestCounts struct {
 	get, head, list, put, copy, post, delete atomic.Int64
 
 	cloud provider.Cloud // nil: S3
+	bill  billCounts
+}
+
+func (c *requestCounts) add(r *http.Request) {
+	kind := c.of(r)
+	kind.Add(1)
+	if kind != &c.delete {
+		c.bill.add(r, kind == &c.get || kind == &c.head, kind == &c.put)
+	}
 }
 
 func (c *requestCounts) of(r *http.Request) *atomic.Int64 {
@@ -36,7 +45,7 @@ func (c *requestCounts) of(r *http.Request) *atomic.Int64 {
 	return &c.get
 }
 
-// Requests counts the HTTP requests that were sent to the endpoint, by kind: get, head, list, put
+// Requests counts the HTTP requests that the endpoint has answered, by kind: get, head, list, put
 // (objects and parts), copy, post (uploads begun and completed) and delete.
 func (e *Endpoint) Requests() map[string]int64 {
 	c := &e.counts

@@ -174,6 +174,7 @@ func Connect(c Config) (*Endpoint, error) {
 	if c.Cluster.ID != "" {
 		e.prefix += c.Cluster.ID + "/"
 	}
+	e.counts.bill.prefix = e.prefix
 	if c.KMSKey != "" {
 		e.sse, e.kmsKey = types.ServerSideEncryptionAwsKms, &c.KMSKey
 	}

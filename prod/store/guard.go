@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -245,7 +246,7 @@ func (g *guard) proveConnection(ctx context.Context, conn net.Conn) (net.Conn, e
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	hangUp := context.AfterFunc(own, func() { _ = conn.Close() })
-	g.s.e.counts.get.Add(1) // This request bypasses the transport.
+	g.s.e.counts.add(&http.Request{Method: http.MethodGet, URL: &url.URL{}}) // This request bypasses the transport.
 	over := &oneConn{conn: conn, r: bufio.NewReader(conn), renewed: g.s.e.renewed}
 	err := g.lookForCluster(own, over)
 	if err == nil && over.isSpent() {

@@ -60,6 +60,7 @@ type sample struct {
 	at       time.Time
 	inUse    int64
 	requests map[string]int64
+	bill     store.Bill
 	waits    budget.ResourceCounts
 }
 
@@ -81,7 +82,7 @@ func (m *Monitor) Run(ctx context.Context, to meta.Metastore, process string, ev
 }
 
 func (m *Monitor) sample() {
-	s := sample{time.Now(), m.Space().InUse, m.Requests(), m.Waits.Counts()}
+	s := sample{time.Now(), m.Space().InUse, m.Requests(), m.Stores.Bill(), m.Waits.Counts()}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.samples = append(slices.DeleteFunc(m.samples, func(old sample) bool { return s.at.Sub(old.at) > peakWindow }), s)
@@ -151,9 +152,10 @@ func (m *Monitor) report() Report {
 		return r
 	}
 	first, last := m.samples[windowStart(m.samples, rateWindow)], m.samples[len(m.samples)-1]
-	r.Requests = last.ratesSince(&first)
+	r.Requests, r.Bill = last.ratesSince(&first), last.billSince(&first)
 	if len(m.hourly) > 0 && last.at.Sub(m.hourly[0].at) > rateWindow {
 		r.Averaged, r.AveragedFor = last.ratesSince(&m.hourly[0]), core.Ms(last.at.Sub(m.hourly[0].at).Milliseconds())
+		r.Bill = last.billSince(&m.hourly[0])
 	}
 	r.Waits = last.waits.Since(&first.waits)
 	r.Observed = core.Ms(last.at.Sub(m.samples[0].at).Milliseconds())
@@ -171,6 +173,11 @@ func (s *sample) ratesSince(earlier *sample) map[string]float64 {
 		rates[kind] = float64(n-earlier.requests[kind]) / s.at.Sub(earlier.at).Seconds()
 	}
 	return rates
+}
+
+// billSince returns the requests a second, by purpose.
+func (s *sample) billSince(earlier *sample) store.Bill {
+	return store.Bill{}.Plus(s.bill.Plus(earlier.bill, -1), 1/s.at.Sub(earlier.at).Seconds())
 }
 
 // windowStart is the index of the first sample within a time of the last. It is never the last.

@@ -33,6 +33,8 @@ type Report struct {
 	// Averaged is Requests over a longer time, of up to a day. A process has none in its first two minutes.
 	Averaged    map[string]float64 `json:"averaged_requests,omitempty"`
 	AveragedFor core.Ms            `json:"averaged_for_ms,omitempty"`
+	// Bill is Averaged by purpose, or Requests if there is no average.
+	Bill store.Bill `json:"bill,omitzero"`
 
 	Disk store.Disk `json:"disk,omitzero"` // of a server without a bucket
 	// MetastoreDisk is that of a server with the metastore inside, unless Disk is the same one.

@@ -1,15 +1,20 @@
 package servercmd
 
 import (
+	"fmt"
 	"maps"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"nova/core"
+	"nova/core/keys"
 	"nova/core/plan"
 	"nova/internal/testkit/loads"
 	"nova/internal/testkit/tier"
+	"nova/prod/s2"
 )
 
 // The first restart causes a round. The process that has counted it ends at the second.
@@ -27,9 +32,51 @@ func TestTheStatusCountsTheRoundsOfEarlierProcesses(t *testing.T) {
 		}
 		var text strings.Builder
 		s.must(status.Print(&text))
-		for _, want := range []string{"1 round in 24 hours (restart 1), 3 objects for about $0.00; 0 rows wait", "at the average rate of the last"} {
+		for _, want := range []string{"1 round in 24 hours (restart 1), 3 objects; 0 rows wait", "at the average rate of the last"} {
 			if !strings.Contains(text.String(), want) {
 				t.Errorf("the status lacks %q:\n%s", want, &text)
+			}
+		}
+	})
+}
+
+// The bucket's own counts are the judge. Its readers fetch settled objects, since slots have a local copy.
+func TestTheStatusDividesTheBillByPurpose(t *testing.T) {
+	tier.Long(t)
+	synctest.Test(t, func(t *testing.T) {
+		a := newAgedServer(t, fmt.Sprintf("--standard-bucket=%s --express-bucket=%[1]s --denorm-age-cap=10m", agedBucket), 1, func(a *agedServer) { a.recent = 1 })
+		time.Sleep(10 * time.Minute) // The average leaves out the start.
+		before := a.meter.read().requests
+		const streams = 30
+		for i := range streams {
+			a.must(a.stream(fmt.Sprint("s", i)).Create(t.Context(), s2.StreamConfig{}))
+			_, err := a.append(fmt.Sprint("s", i), "record")
+			a.must(err)
+		}
+		time.Sleep(time.Hour)
+		unread := a.meter.read().requests[agedRequest{"GET", settledPrefix}]
+		for i := range streams {
+			for _, err := range a.stream(fmt.Sprint("s", i)).Read(t.Context()) {
+				a.must(err)
+			}
+		}
+		reads := a.meter.read().requests[agedRequest{"GET", settledPrefix}] - unread
+		time.Sleep(5 * time.Minute)
+		u, after := a.status().Usage, a.meter.read().requests
+		sent := func(verb, prefix string) float64 {
+			return float64(after[agedRequest{verb, prefix}] - before[agedRequest{verb, prefix}])
+		}
+		perPut := u.CostOf["slots"] / sent("PUT", keys.SlotsPrefix)
+		var sum float64
+		for _, dollars := range u.CostOf {
+			sum += dollars
+		}
+		if math.Abs(sum-u.MonthlyCost) > 0.001 || math.Abs(u.CostOf["reads"]/perPut-float64(reads)*0.08) > 0.01 || reads < streams {
+			t.Errorf("$%.3f are divided into %v, with %d reads", u.MonthlyCost, u.CostOf, reads)
+		}
+		for purpose, least := range map[string]float64{"rewrites": sent("PUT", settledPrefix), "backups": 2 * sent("PUT", keys.LogsPrefix), "polling": 100} {
+			if puts := u.CostOf[purpose] / perPut; puts < least || least == 0 {
+				t.Errorf("%s cost as much as %.1f PUTs, want at least %v", purpose, puts, least)
 			}
 		}
 	})
