@@ -25,7 +25,7 @@ const (
 // backlog is older than the erasure delay, so nothing waits for that. Rewrites are paused until the server leads
 // every stream. The appends end with the round.
 func (c *backlogged) erase() {
-	server := c.Server("server", "--bucket", "nova-standard")
+	server := c.Server("server", "--bucket", "nova-standard", "--erasure-delay=30m")
 	server.Cgroup = *backlogCgroup
 	c.run("pause", "denorm", "--for=1h", "--reason=benchmark")
 	check(c.b, server.Start(c.nova))

@@ -40,7 +40,7 @@ func TestTheStatusCountsTheRoundsOfEarlierProcesses(t *testing.T) {
 	})
 }
 
-// The bucket's own counts are the judge. Its readers fetch settled objects, since slots have a local copy.
+// The bucket's own counts are the judge.
 func TestTheStatusDividesTheBillByPurpose(t *testing.T) {
 	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -54,13 +54,17 @@ func TestTheStatusDividesTheBillByPurpose(t *testing.T) {
 			a.must(err)
 		}
 		time.Sleep(time.Hour)
-		unread := a.meter.read().requests[agedRequest{"GET", settledPrefix}]
+		fetches := func() int64 {
+			sent := a.meter.read().requests
+			return sent[agedRequest{"GET", settledPrefix}] + sent[agedRequest{"GET", keys.SlotsPrefix}]
+		}
+		unread := fetches()
 		for i := range streams {
 			for _, err := range a.stream(fmt.Sprint("s", i)).Read(t.Context()) {
 				a.must(err)
 			}
 		}
-		reads := a.meter.read().requests[agedRequest{"GET", settledPrefix}] - unread
+		reads := fetches() - unread
 		time.Sleep(5 * time.Minute)
 		u, after := a.status().Usage, a.meter.read().requests
 		sent := func(verb, prefix string) float64 {
