@@ -42,8 +42,12 @@ func openBrowser(t *testing.T) *browser {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := exec.CommandContext(t.Context(), path, "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
+	c := exec.CommandContext(t.Context(), path, "--headless=new", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
+		"--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync",
 		"--user-data-dir="+t.TempDir(), "--remote-debugging-pipe", "about:blank")
+	if os.Geteuid() == 0 { // Chromium has no sandbox for root.
+		c.Args = append(c.Args, "--no-sandbox")
+	}
 	c.ExtraFiles = []*os.File{in, out} // its descriptors 3 and 4
 	// Wait also waits for its children, which hold the pipe, and write into the directory until they end.
 	c.Stderr, c.WaitDelay = io.Discard, 30*time.Second
