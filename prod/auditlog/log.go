@@ -374,6 +374,7 @@ func newDeletions(now core.Ms, deleted []deletedKey, unnamed [keys.Queues]int64,
 		if q == keys.Teardown {
 			e.IDs = ids
 			for i := range streams {
+				e.DeletedAt = append(e.DeletedAt, streams[i].DeletedAt)
 				name := streams[i].Bucket + "/" + streams[i].Name
 				if e.Streams = append(e.Streams, name); DeletedByClient(&streams[i]) {
 					e.ByClient = append(e.ByClient, name)

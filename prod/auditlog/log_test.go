@@ -30,7 +30,7 @@ func TestDeletionsAreJoined(t *testing.T) {
 		{Bucket: "b", Name: "n"}, {Bucket: "b", Name: "young", Birth: 1, DeleteOnEmpty: 3, DeletedAt: 3}, {Bucket: "b", Name: "old", Birth: 1, DeleteOnEmpty: 3, DeletedAt: 4},
 	})
 	want := []Deletions{
-		{At: 5, Duty: "teardown", Streams: []string{"b/n", "b/young", "b/old"}, ByClient: []string{"b/n", "b/young"}},
+		{At: 5, Duty: "teardown", Streams: []string{"b/n", "b/young", "b/old"}, ByClient: []string{"b/n", "b/young"}, DeletedAt: []core.Ms{0, 3, 4}},
 		{At: 5, Duty: "reap", Objects: 8, Keys: []KeyRange{{First: "data/b/x"}}},
 		{At: 5, Duty: "trimcheck", Objects: 8, Keys: []KeyRange{{keys.Slot("s", 1, 2), keys.Slot("s", 1, 4)}, {First: keys.Slot("s", 1, 9)}}},
 	}

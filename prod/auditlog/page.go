@@ -51,6 +51,16 @@ type Deletions struct {
 	ByClient []string `json:"deleted_by_client,omitempty"`
 	// IDs has the number of each of Streams, by which their objects are known. Releases up to 0.8 wrote none.
 	IDs []uint64 `json:"stream_ids,omitempty"`
+	// DeletedAt has the time at which each of Streams was deleted. Releases up to 0.13 wrote none.
+	DeletedAt []core.Ms `json:"streams_deleted_at_ms,omitempty"`
+}
+
+// DeletionOf returns a time by which one of Streams had been deleted.
+func (d *Deletions) DeletionOf(stream int) core.Ms {
+	if stream < len(d.DeletedAt) {
+		return d.DeletedAt[stream]
+	}
+	return d.At
 }
 
 // KeyRange is an object's key, or those of neighbouring slots.
@@ -89,7 +99,7 @@ func (d *Deletions) add(key string) {
 // pageSize is about how long entries are as text.
 func pageSize(entries []Deletions) (n int) {
 	for i := range entries {
-		n += 100 + 10*len(entries[i].IDs)
+		n += 100 + 10*len(entries[i].IDs) + 14*len(entries[i].DeletedAt)
 		for _, name := range slices.Concat(entries[i].Streams, entries[i].ByClient) {
 			n += len(name) + 3
 		}

@@ -7,7 +7,9 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/prod/auditor"
+	"nova/prod/cluster"
 	"nova/prod/pressure/erasure"
 	"nova/prod/restore"
 )
@@ -105,6 +107,8 @@ type deadRecords struct {
 	writtenBy core.Ms                  // no later slot has them
 	isIn      func(*keys.Settled) bool // an object may have them
 	refsUntil core.Ms                  // 0: no ref names them any more
+	dropsRefs keys.Queue               // the duty that is due then
+	landsBy   core.Ms                  // until then a slot that has them may still be written; 0: none may
 }
 
 // tellRemains says until when bytes of dead records may remain. It returns that in words, or "" if no row
@@ -114,23 +118,25 @@ func (o *Overview) tellRemains(ctx context.Context, e *Explanation, dead deadRec
 	if err != nil {
 		return "", err
 	}
-	var last erasure.Estimate
-	stalled := false
-	note := func(gone erasure.Estimate) {
-		stalled = stalled || gone.Stalled
-		if gone.At > last.At {
-			last = gone
-		}
+	f := newForecast(all)
+	rewritten, err := o.remainsInSlots(ctx, f, dead)
+	if err != nil {
+		return "", err
+	}
+	if dead.landsBy > all.Now {
+		f.note(erasure.Estimate{At: dead.landsBy})
 	}
 	if dead.refsUntil != 0 {
-		note(all.Gone(max(dead.refsUntil, all.Now)+2*all.Window, 0))
+		due := dead.refsUntil
+		if rewritten != 0 { // The duty that drops the refs waits for the rewrite, and sleeps meanwhile.
+			due = max(due, rewritten+max(o.Dials.GateRetry, plan.BetweenRounds(&o.Dials)))
+		}
+		f.losesRef(f.finishes(dead.dropsRefs, due))
 	}
-	if err := o.remainsInSlots(ctx, all, dead.writtenBy, note); err != nil {
+	if err := o.remainsInObjects(ctx, f, dead.isIn); err != nil {
 		return "", err
 	}
-	if err := o.remainsInObjects(ctx, all, dead.isIn, note); err != nil {
-		return "", err
-	}
+	last := f.last
 	versions, err := o.oldVersions(ctx)
 	switch {
 	case err != nil, last.At == 0 && versions == "":
@@ -141,14 +147,15 @@ func (o *Overview) tellRemains(ctx context.Context, e *Explanation, dead deadRec
 	case versions != "":
 		versions = ", and then " + versions
 	}
-	last.Stalled, last.Delays = stalled || len(all.Stalls) > 0, slices.Concat(last.Delays, all.Stalls)
+	last.Stalled, last.Delays = last.Stalled || len(all.Stalls) > 0, slices.Concat(last.Delays, all.Stalls)
 	e.tell(last.At, "the last slot or object that may have those bytes is deleted")
 	o.tellDelays(e, all, last)
 	return "bytes may remain " + last.Until() + versions, nil
 }
 
 // remainsInObjects estimates the end of each such settled object that a marker watches.
-func (o *Overview) remainsInObjects(ctx context.Context, all *outlook, isIn func(*keys.Settled) bool, note func(erasure.Estimate)) error {
+func (o *Overview) remainsInObjects(ctx context.Context, f *forecast, isIn func(*keys.Settled) bool) error {
+	all := f.outlook
 	var failed failures
 	if err := o.failuresAtObjects(ctx, &failed, isIn); err != nil {
 		return err
@@ -169,12 +176,17 @@ func (o *Overview) remainsInObjects(ctx context.Context, all *outlook, isIn func
 				o.Spell.Command("nova status"))
 			all.Stalls = slices.Compact(all.Stalls)
 		}
-		if m, _ := format.DecodeReapMarker(r.Val); due.Queue == keys.GC {
-			at = max(at, all.Now) + 2*all.Window
-		} else if !m.Confirmed {
-			at = max(at, all.Now) + all.Window
+		if due.Queue == keys.Orphan {
+			f.delay("an auditor was rewriting those records, and its new object waits for the duty orphan")
 		}
-		note(all.Gone(at, 0))
+		switch m, _ := format.DecodeReapMarker(r.Val); {
+		case due.Queue == keys.GC:
+			f.losesRef(f.finishes(keys.GC, at))
+		case !m.Confirmed:
+			f.deletes(due.Queue, f.finishes(due.Queue, at)+f.Window)
+		default:
+			f.deletes(due.Queue, at)
+		}
 		return nil
 	}
 	for _, q := range []keys.Queue{keys.Orphan, keys.GC, keys.Reap} { // in the order in which they pass an object on
@@ -190,82 +202,12 @@ func (o *Overview) remainsInObjects(ctx context.Context, all *outlook, isIn func
 	return err
 }
 
-// absorbedWithin is how long after a slot its batch marker is written, at most.
-const absorbedWithin = core.Ms(60_000)
-
-// remainsInSlots estimates the end of each chain's slots from before a time. No row says whose records a rewritten slot has.
-func (o *Overview) remainsInSlots(ctx context.Context, all *outlook, writtenBy core.Ms, note func(erasure.Estimate)) error {
-	order, chains, err := o.chains(ctx, rangeFrom(keys.ChainsRange()), rangeEnd(keys.ChainsRange()))
-	if err != nil {
-		return err
+// nextTrim returns the date of the marker that drops the refs of a stream's trimmed records.
+func (o *Overview) nextTrim(ctx context.Context, stream uint64) (core.Ms, error) {
+	now, bucket := cluster.WallClock(), o.Dials.TrimBucket
+	_, isDue, err := o.value(ctx, plan.ArmTrim(&o.Dials, stream, now-bucket).Version.Key)
+	if isDue {
+		return now / bucket * bucket, err
 	}
-	var failed failures
-	for _, id := range order {
-		c := chains[id]
-		isOld := func(slot uint64) bool { return o.mayPrecede(ctx, id, c, slot, writtenBy) }
-		if c.consts.Birth > writtenBy {
-			continue
-		}
-		if c.head.State == format.ChainSwept && all.Now > c.head.SweptAt+2*o.Dials.RequestLife { // It keeps slots behind its cut.
-			note(all.Gone(c.head.SweptAt+o.Dials.InProduction().KeepDropped, 0))
-		}
-		if !isOld(c.trim.Trimmed) {
-			continue
-		}
-		if err := o.failuresAtChain(ctx, &failed, keys.TrimCheck, id); err != nil {
-			return err
-		}
-		begun := c.trim.RewrittenAt == format.DeletionBegun
-		switch {
-		case c.trim.Trimmed == c.trim.Rewritten:
-			note(all.Slots(all.Now))
-		case !isOld(c.trim.Rewritten) && begun:
-			note(all.Begun())
-			continue
-		case !isOld(c.trim.Rewritten):
-			note(all.Gone(c.trim.RewrittenAt+all.Window, 0))
-			continue
-		case begun: // The next round follows at once.
-			note(all.Gone(max(all.Now, all.PausedUntil)+all.Window, 0))
-		default:
-			note(all.Gone(c.trim.RewrittenAt+all.Window, 1))
-		}
-		from, end := keys.ChainBatchesRange(keys.ShardOfChain(id.star, id.epoch, o.Dials.Shards), id.star, id.epoch)
-		_, err := o.Rows(ctx, 0, from, end, func(r core.Row) error {
-			m, _ := format.DecodeBatchMarker(r.Val) // nova verify reports a damaged one.
-			if m.Birth > writtenBy+absorbedWithin {
-				return errEnough
-			}
-			if m.Parked || m.Missing != 0 {
-				all.Stalls = slices.Compact(append(all.Stalls, "slots of that time cannot be rewritten: see "+
-					o.Spell.Command("nova lost ls")+" and "+o.Spell.Command("nova parked ls")))
-			} else if due, err := keys.ParseDue(r.Key); err == nil {
-				failed.note(due, r)
-			}
-			note(all.Slots(m.Ready))
-			return nil
-		})
-		if unlessEnough(err) != nil {
-			return err
-		}
-	}
-	all.Stalls = append(all.Stalls, failed.lines()...)
-	return nil
-}
-
-// mayPrecede reports whether a slot that is not deleted may exist, and be from before a time.
-func (o *Overview) mayPrecede(ctx context.Context, id chainID, c *chain, slot uint64, at core.Ms) bool {
-	if c.head.State != format.ChainOpen {
-		return slot < c.head.Cut // A copy of the bucket has later dates, and its restore has cut every chain.
-	}
-	ctx, cancel := context.WithTimeout(ctx, storeWithin)
-	defer cancel()
-	for _, name := range c.consts.Stores {
-		if store := o.stores[name]; store != nil {
-			if written, err := store.Written(ctx, keys.Slot(id.star, id.epoch, slot)); err == nil {
-				return written <= at+o.Dials.RequestLife
-			}
-		}
-	}
-	return slot < c.head.Checkpoint
+	return (now/bucket + 1) * bucket, err
 }

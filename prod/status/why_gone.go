@@ -21,7 +21,7 @@ import (
 type goneStream struct {
 	id        uint64 // 0: an auditor of release 0.8 or older has removed it
 	byClient  bool
-	deletedAt core.Ms // 0: its rows are gone
+	deletedAt core.Ms // or a later time, if an auditor of release 0.13 or older has removed it
 	marker    string  // of its teardown, while it has rows
 	at        core.Ms // when that marker is due, or when the last row went
 }
@@ -47,7 +47,7 @@ func (o *Overview) goneStreams(ctx context.Context, means []string) (gone []gone
 	all, begins, err := auditlog.Deleted(ctx, o.Meta, 0)
 	for i := range all {
 		for j, name := range all[i].Streams {
-			if s := (goneStream{byClient: slices.Contains(all[i].ByClient, name), at: all[i].At}); slices.Contains(means, name) {
+			if s := (goneStream{byClient: slices.Contains(all[i].ByClient, name), deletedAt: all[i].DeletionOf(j), at: all[i].At}); slices.Contains(means, name) {
 				if j < len(all[i].IDs) {
 					s.id = all[i].IDs[j]
 				}
@@ -69,11 +69,12 @@ func latest(gone []goneStream) []goneStream {
 // recordsOf says where the bytes of some deleted streams may be.
 func (o *Overview) recordsOf(gone []goneStream) (dead deadRecords) {
 	for _, s := range gone {
-		dead.writtenBy = max(dead.writtenBy, cmp.Or(s.deletedAt, s.at))
-		if s.marker != "" {
-			dead.refsUntil = max(dead.refsUntil, s.at+o.Dials.GateRetry)
+		dead.writtenBy = max(dead.writtenBy, s.deletedAt)
+		if due, err := keys.ParseDue(s.marker); err == nil && !due.Final { // The first walk drops every ref.
+			dead.refsUntil, dead.dropsRefs = max(dead.refsUntil, s.at), keys.Teardown
 		}
 	}
+	dead.landsBy = dead.writtenBy + o.Dials.RequestLife // An append may have raced with the deletion.
 	dead.isIn = func(k *keys.Settled) bool {
 		return slices.ContainsFunc(gone, func(s goneStream) bool { return s.id == 0 || s.id == k.Stream })
 	}
@@ -104,6 +105,9 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 	}
 	e.Kind = "stream"
 	for _, s := range latest(gone) {
+		if s.marker == "" && s.deletedAt == s.at {
+			s.deletedAt = 0 // The audit log does not have it.
+		}
 		e.tell(s.deletedAt, "it was deleted %s", deletedBy(s.byClient))
 		if s.marker != "" {
 			e.tell(s.at, "the duty teardown goes on to remove its rows: marker %s", s.marker)
@@ -123,18 +127,22 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 
 // tellDeadRecord says what is left of a record below its stream's watermark.
 func (o *Overview) tellDeadRecord(ctx context.Context, e *Explanation, basin string, id, seq, watermark uint64, newest core.Ms) error {
-	dead := deadRecords{writtenBy: newest, isIn: func(k *keys.Settled) bool { return k.Stream == id && k.First <= seq }}
+	dead := deadRecords{writtenBy: newest, dropsRefs: keys.Retention, isIn: func(k *keys.Settled) bool { return k.Stream == id && k.First <= seq }}
 	besideLive := false
 	var shared *format.Entry // has the record, and live ones
+	trimAt, err := o.nextTrim(ctx, id)
+	if err != nil {
+		return err
+	}
 	from, end := keys.RefRange(id, seq)
-	_, err := o.Rows(ctx, 0, from, end, func(r core.Row) error {
+	_, err = o.Rows(ctx, 0, from, end, func(r core.Row) error {
 		ref, err := format.DecodeRef(r.Val)
 		note := func(first, end uint64, newest core.Ms) {
 			if seq < end {
 				dead.writtenBy = min(dead.writtenBy, cmp.Or(newest, dead.writtenBy))
 			}
 			if first <= seq && seq < end {
-				dead.refsUntil, besideLive = cluster.WallClock()+o.Dials.TrimBucket, end > watermark
+				dead.refsUntil, besideLive = trimAt, end > watermark
 			}
 		}
 		for _, s := range ref.Spans {
