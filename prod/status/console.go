@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"nova/internal/drawing"
 	"nova/internal/human"
+	"nova/internal/liveview"
 	"nova/prod/usage"
 )
 
@@ -117,7 +119,9 @@ func (p *Console) look() statusView {
 }
 
 func (p *Console) serveStatus(w http.ResponseWriter, _ *http.Request) {
-	render(w, "status", p.look())
+	view := p.look()
+	w.Header().Set("Age", strconv.Itoa(int(max(nowMs()-view.At, 0)/1000))) // A large cluster's status is reused for long.
+	render(w, "status", view)
 }
 
 // answer is an answer to why, or the reason why there is none.
@@ -129,9 +133,13 @@ type answer struct {
 
 func (p *Console) serveWhy(w http.ResponseWriter, r *http.Request) {
 	a := answer{Now: human.Moment(nowMs())}
-	what := strings.TrimSpace(r.FormValue("what"))
+	what := r.FormValue("what")
 	err := p.ask(r.Context(), func(ctx context.Context, o *Overview) (err error) {
 		a.Explanation, err = o.Why(ctx, what)
+		// Spaces around a name were probably pasted with it, but they can be part of a stream's name.
+		if trimmed := strings.TrimSpace(what); err == nil && !a.Found && trimmed != what {
+			a.Explanation, err = o.Why(ctx, trimmed)
+		}
 		return err
 	})
 	if err != nil {
@@ -204,11 +212,11 @@ var partsHTML string
 var parts = template.Must(template.New("parts").Funcs(words).Parse(partsHTML))
 
 // page is the whole page, with its style and its script in it.
-var page = strings.NewReplacer("{{style}}", drawing.Colors+pageCSS, "{{script}}", drawing.Script+pageJS).Replace(pageHTML)
+var page = strings.NewReplacer("{{style}}", drawing.Colors+pageCSS, "{{script}}", drawing.Script+liveview.Script+pageJS).Replace(pageHTML)
 
 // pagePolicy lets a browser run the page's own script and nothing else, and ask no other host.
 var pagePolicy = fmt.Sprintf("default-src 'none'; style-src '%s'; script-src '%s'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
-	hashOf(drawing.Colors+pageCSS), hashOf(drawing.Script+pageJS))
+	hashOf(drawing.Colors+pageCSS), hashOf(drawing.Script+liveview.Script+pageJS))
 
 func hashOf(text string) string {
 	sum := sha256.Sum256([]byte(text))

@@ -45,6 +45,7 @@ var outsideProd = []layer{
 	{folder: "internal/drawing"},
 	{folder: "internal/inuse"},
 	{folder: "internal/latency"},
+	{folder: "internal/liveview"},
 	{folder: "internal/parallel"},
 	{folder: "internal/positions", may: []string{"internal/linefile", "internal/sizes", "internal/wholefile"}, tests: []string{"internal/testkit/memfs", "internal/testkit/steptest"}, foreign: []string{"github.com/google/renameio", "golang.org/x/sys"}},
 	{folder: "internal/streak"},
@@ -156,7 +157,7 @@ var prodTable = []layer{
 // forProd is what every package of prod may import outside it, unless it is pure.
 var forProd = []string{
 	"core/...", "internal/child", "internal/drawing", "internal/format0", "internal/human", "internal/inuse", "internal/latency",
-	"internal/linefile", "internal/parallel", "internal/positions", "internal/reload", "internal/remedy", "internal/retry", "internal/s2name",
+	"internal/linefile", "internal/liveview", "internal/parallel", "internal/positions", "internal/reload", "internal/remedy", "internal/retry", "internal/s2name",
 	"internal/shipped", "internal/sizes", "internal/streak", "internal/vfs", "internal/via", "internal/wholefile",
 }
 

@@ -3,14 +3,21 @@
 // place is what follows the # of the address: basin, stream, and seq_num or timestamp unless the page follows.
 let place = {};
 
-const basins = new NameList("basins", basin => ({ basin }));
-const streams = new NameList("streams", stream => ({ basin: place.basin, stream }));
+const basins = new NameList("basins", {
+  placeOf: basin => ({ basin }),
+  none: "No basins to show. This command creates one: nova basin create NAME",
+  onShow() {
+    if (place.basin || !basins.names.length || basins.filter.value) return;
+    location.replace(linkTo({ basin: basins.names.includes("nova-default") ? "nova-default" : basins.names[0] }));
+  },
+});
+const streams = new NameList("streams", { placeOf: stream => ({ basin: place.basin, stream }), none: "No streams yet." });
 
 // explained offers the field that remedies an error, and returns the error for a status line.
 function explained(error) {
   if (error.status === 401) {
     byId("sign-in").hidden = false;
-    return token ? error : new Error("this server needs an access token: enter one above");
+    return new Error(token ? "the token is unknown, expired or revoked: enter another above" : "this server needs an access token: enter one above");
   }
   if (error.body?.cipher) {
     byId("unlock").hidden = false;
@@ -18,6 +25,12 @@ function explained(error) {
   }
   return error;
 }
+
+// whileRetrying is explained for the error of a view, which tries again by itself.
+const whileRetrying = error => error.temporary ? new Error(error.message + ". Trying again…") : explained(error);
+
+// focusPlace puts the keyboard's focus on the stream, or on the list if no stream is open.
+const focusPlace = () => (place.stream ? recordsBox : streams.list.querySelector("a") ?? streams.filter).focus();
 
 function showPlace() {
   const before = place;
@@ -28,25 +41,24 @@ function showPlace() {
   if (place.basin !== before.basin) {
     streams.clear();
     streams.filter.value = "";
-    if (place.basin) streams.load();
+    if (place.basin) streams.view.refresh();
   }
   if (keyName(place) !== keyName(before)) {
     say(byId("appended"), "");
     byId("key").value = "";
+    [streamID, replaced] = [null, false];
+    switchDraft(before, place);
   }
   basins.select(place.basin);
   streams.select(place.stream);
   const focused = document.activeElement;
   showStream();
   // A narrow window shows either the lists or the stream.
-  if (!focused.getClientRects().length) (place.stream ? recordsBox : streams.list.querySelector("a") ?? streams.filter).focus();
+  if (!focused.getClientRects().length) focusPlace();
 }
 
-// tabStorage keeps the token across reloads of this tab. It is null if the browser forbids that.
-const tabStorage = (() => { try { return sessionStorage; } catch { return null; } })();
-
 // useToken drops all that another token has shown, and starts again.
-async function useToken(next) {
+function useToken(next) {
   token = next;
   if (token) tabStorage?.setItem("token", token); else tabStorage?.removeItem("token");
   byId("sign-in").hidden = !!token;
@@ -54,12 +66,10 @@ async function useToken(next) {
   keys.clear();
   basins.clear();
   streams.clear();
+  switchDraft(place, {});
   place = {};
   showPlace();
-  await basins.load();
-  if (!place.basin && basins.names.length) {
-    location.replace(linkTo({ basin: basins.names.includes("nova-default") ? "nova-default" : basins.names[0] }));
-  }
+  basins.view.refresh();
 }
 
 byId("token").oninput = ({ target }) => target.setCustomValidity(/[^ -~]/.test(target.value.trim()) ? "A token has only ASCII characters: copy it again." : "");
@@ -71,6 +81,9 @@ byId("sign-in").onsubmit = event => {
 };
 byId("sign-out").onclick = () => {
   useToken("");
+  drafts.clear();
+  byId("body").value = "";
+  byId("notices").replaceChildren();
   byId("token").focus();
 };
 

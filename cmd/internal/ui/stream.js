@@ -1,18 +1,31 @@
-// Reading, following and appending. However long a stream is, the page holds a bounded part of it.
+// Reading and following. However long a stream is, the page holds a bounded part of it.
 
 const recordsPerPage = 100;
 const liveLimit = { records: 300, characters: 32 << 20 }; // that a follower keeps
 const maxBacklog = 5000; // A follower that gets so many records without reaching the tail skips to it.
+const pingEvery = 15_000; // milliseconds; the longest that a star leaves a follower without an event
 
 const recordsBox = byId("records"), rows = recordsBox.querySelector("tbody");
-let reading = new AbortController();
+let streamID = null; // of the stream whose records are shown; a new stream of the same name has another
+let origin = null; // of those records: see lookUp
+let replaced = false; // the page has shown an earlier stream of this name
 let shown = []; // consecutive records; draw makes rows of them
 let tail = null; // the stream's next sequence number, if it is known
-let atStart = false; // no record precedes those shown
+let wasRead = false; // the read has begun to deliver, or has found no record
+let pausedAt = null; // how many records were shown when the user paused; null: the page is not paused
 let drawing = 0; // the animation frame that was requested
 
 const following = () => place.seq_num === undefined && place.timestamp === undefined;
 const sizeOf = record => record.size ??= (record.headers ?? []).flat().reduce((sum, text) => sum + text.length, record.body?.length ?? 0);
+
+const atStart = () => shown[0]?.seq_num > Number(place.seq_num); // No record precedes those shown.
+
+// firstNumber is where the page begins, also while its records are on their way. It is null if that is not known yet.
+function firstNumber() {
+  if (shown.length) return shown[0].seq_num;
+  if (place.seq_num !== undefined) return Math.min(Number(place.seq_num), tail ?? Infinity);
+  return wasRead ? tail : null;
+}
 
 // A follower shows its newest record unless the user has scrolled up, also when the window changes.
 let scrolledUp = false, lastScrollTop = 0;
@@ -39,11 +52,12 @@ function draw() {
   byId("tail").textContent = tail === null ? "" : "Next number: " + tail;
   byId("follow").ariaPressed = following();
   // A disabled button would lose the keyboard's focus.
-  byId("older").ariaDisabled = atStart || !(shown[0]?.seq_num ?? tail);
+  byId("older").ariaDisabled = atStart() || !firstNumber();
   byId("newer").ariaDisabled = following() || !shown.length;
 }
 
 function take(event) {
+  wasRead = true;
   shown.push(...event.records);
   if (event.tail) tail = Math.max(tail, event.tail.seq_num);
   if (following()) {
@@ -53,72 +67,107 @@ function take(event) {
   drawing ||= requestAnimationFrame(draw);
 }
 
-// showStream starts over with the stream and the position of the page's address.
-async function showStream() {
-  reading.abort();
-  const { signal } = reading = new AbortController();
-  [shown, tail, atStart, scrolledUp] = [[], null, false, false];
+const reading = new View({ age: byId("reading-age"), load: read, fail: showFailure });
+
+function forgetRecords() {
+  [shown, tail, wasRead, pausedAt, scrolledUp] = [[], null, false, null, false];
   draw();
+}
+
+// forgetStream drops all that belongs to a stream that was deleted. Its successor may have another key, or none.
+function forgetStream() {
+  if (streamID === null) return;
+  [streamID, replaced] = [null, true];
+  keys.delete(keyName(place));
+  byId("unlock").hidden = true;
+  forgetRecords();
+}
+
+// showStream starts over with the stream and the position of the page's address.
+function showStream() {
+  reading.stop();
+  forgetRecords();
   document.querySelector("main").hidden = !place.stream;
   byId("welcome").hidden = !!place.stream;
   if (!place.stream) return;
   document.querySelector("h1").replaceChildren(element("small", {}, visible(place.basin), " / "), visible(place.stream));
   byId("back").href = linkTo({ basin: place.basin });
   byId("unlock").hidden = !keys.has(keyName(place));
+  byId("delete-stream").ariaDisabled = false;
   say(byId("reading"), "Reading…");
-  try {
-    await (following() ? follow(place, signal) : readPage(place, signal));
-  } catch (error) {
-    if (signal.aborted) return;
-    if (error.body?.code === "decryption_failed") keys.get(keyName(place)).wrong = true;
-    say(byId("reading"), explained(error));
-  }
+  reading.refresh();
 }
 
-async function readPage(at, signal) {
-  const start = at.seq_num === undefined ? { timestamp: at.timestamp } : { seq_num: at.seq_num };
-  // The token may lack check-tail; the read then shows the tail only if it gets there.
-  const askedForTail = fetchTail(at, signal).then(tail => signal.aborted || take({ records: [], tail }), () => {});
+// read continues after the records that are shown, unless they are those of a deleted stream.
+async function read(signal) {
+  const found = await lookUp(place, signal);
+  signal.throwIfAborted();
+  if (found.id && found.id !== streamID) {
+    const hadKey = keys.has(keyName(place));
+    forgetStream();
+    streamID = found.id;
+    if (hadKey !== keys.has(keyName(place))) return read(signal); // The answer was one to the old key.
+  }
+  byId("delete-stream").ariaDisabled = !!found.refusal?.missing;
+  if (found.refusal) throw found.refusal;
+  if (found.origin !== origin) forgetRecords();
+  ({ tail, origin } = found);
+  await (following() ? follow(signal) : readPage(signal));
+}
+
+function showFailure(error) {
+  if (error.missing || error.body?.cipher) reading.confirm({}); // That is what is true now.
+  if (error.missing) {
+    forgetStream();
+    return say(byId("reading"), new Error(`this stream ${replaced ? "was deleted" : "does not exist"}. If it is created, it appears here.`));
+  }
+  const wrongKey = error.body?.code === "decryption_failed";
+  if (wrongKey) keys.get(keyName(place)).wrong = true;
+  // Nothing changes until the user enters another token or key.
+  if (error.refusesToken || wrongKey) reading.stop();
+  say(byId("reading"), whileRetrying(error));
+}
+
+const sayOfRecords = text => say(byId("reading"), (replaced ? "This is a new stream: the earlier one of this name was deleted. " : "") + text);
+
+// readPage reads what the page lacks of its records. A full page costs no further read.
+async function readPage(signal) {
+  const from = shown.length ? shown.at(-1).seq_num + 1 : place.seq_num, count = (pausedAt ?? recordsPerPage) - shown.length;
+  const start = from === undefined ? { timestamp: place.timestamp } : { seq_num: from };
   try {
-    for await (const event of readEvents(at, { ...start, count: recordsPerPage }, signal)) take(event);
+    const options = { signal, id: streamID, onData: () => reading.confirm({}) };
+    if (count > 0 && !(Number(from) >= tail)) for await (const event of readEvents(place, { ...start, count }, options)) take(event);
   } catch (error) {
     if (error.status !== 416) throw error;
-    take({ records: [], tail: error.body.tail });
   }
-  if (!shown.length) {
-    await askedForTail;
-    signal.throwIfAborted();
-    return say(byId("reading"), "There are no records from here on." + (tail > Number(at.seq_num) ? " They were trimmed or have expired." : ""));
-  }
-  atStart = shown[0].seq_num > Number(at.seq_num);
+  signal.throwIfAborted();
+  wasRead = true;
   draw();
-  say(byId("reading"), describeShown() + (atStart ? " Earlier ones were trimmed or have expired." : ""));
+  sayOfRecords(describePage());
 }
 
-const describeShown = () => shown.length ? `Records ${shown[0].seq_num} to ${shown.at(-1).seq_num}.` : "";
+function describePage() {
+  const range = shown.length ? `Records ${shown[0].seq_num} to ${shown.at(-1).seq_num}.` : "";
+  if (pausedAt !== null) return "Paused. " + range;
+  if (!range) return "There are no records from here on." + (tail > Number(place.seq_num) ? " They were trimmed or have expired." : "");
+  return range + (atStart() ? " Earlier ones were trimmed or have expired." : "");
+}
 
-// follow shows the last records and then each new one. After a failure it continues where it was.
-async function follow(at, signal) {
-  for (let id, failures = 0; ;) {
-    try {
-      const start = shown.length ? { seq_num: shown.at(-1).seq_num + 1 } : { tail_offset: recordsPerPage };
-      let backlog = 0;
-      for await (const event of readEvents(at, start, signal, id)) {
-        [id, failures, backlog] = [event.id, 0, event.tail ? 0 : backlog + event.records.length];
-        if (backlog > maxBacklog) {
-          shown = [];
-          break;
-        }
-        take(event);
-        say(byId("reading"), shown.length ? "Following: new records appear as they arrive." : `Following: ${tail ? "all records so far were trimmed or have expired" : "there are no records yet"}.`);
-      }
-    } catch (error) {
-      if (signal.aborted || !error.temporary) throw error;
-      say(byId("reading"), new Error(error.message + ". Trying again…"));
-      await new Promise(done => setTimeout(done, Math.min(250 * 2 ** failures++, 8000)));
-      signal.throwIfAborted();
+// follow shows the last records and then each new one.
+async function follow(signal) {
+  const start = shown.length ? { seq_num: shown.at(-1).seq_num + 1 } : { tail_offset: recordsPerPage };
+  let backlog = 0;
+  for await (const event of readEvents(place, start, { signal, id: streamID, onData: () => reading.confirm({ nextWithin: pingEvery }) })) {
+    backlog = event.tail ? 0 : backlog + event.records.length;
+    if (backlog > maxBacklog) {
+      shown = [];
+      reading.refresh();
+      return;
     }
+    take(event);
+    sayOfRecords(shown.length ? "Following: new records appear as they arrive." : `Following: ${tail ? "all records so far were trimmed or have expired" : "there are no records yet"}.`);
   }
+  throw connectionLost(); // The server has ended the read.
 }
 
 // readFrom goes to a position in the stream; without one it follows.
@@ -129,16 +178,17 @@ function readFrom(position) {
 
 // pause stops following, and keeps the records that are shown.
 function pause() {
-  reading.abort();
+  pausedAt = shown.length;
   place = { ...place, seq_num: shown[0]?.seq_num ?? tail ?? 0 };
   history.replaceState(null, "", linkTo(place));
   draw();
-  say(byId("reading"), "Paused. " + describeShown());
+  sayOfRecords(describePage());
+  reading.refresh();
 }
 
 const unlessDisabled = action => event => event.target.ariaDisabled === "true" || action();
 byId("first").onclick = () => readFrom({ seq_num: 0 });
-byId("older").onclick = unlessDisabled(() => readFrom({ seq_num: Math.max(0, (shown[0]?.seq_num ?? tail) - recordsPerPage) }));
+byId("older").onclick = unlessDisabled(() => readFrom({ seq_num: Math.max(0, firstNumber() - recordsPerPage) }));
 byId("newer").onclick = unlessDisabled(() => readFrom({ seq_num: shown.at(-1).seq_num + 1 }));
 byId("follow").onclick = () => following() ? pause() : readFrom({});
 
@@ -158,49 +208,5 @@ byId("unlock").onsubmit = event => {
   keys.set(keyName(place), { text: key, wrong: false });
   byId("key").value = "";
   showStream();
-};
-
-// typedBody returns the new record's body in base64.
-function typedBody() {
-  if (byId("format").value === "Text") return toBase64(byId("body").value);
-  try {
-    return btoa(atob(byId("body").value));
-  } catch {
-    throw new Error("this is not base64: correct it, or choose the format Text");
-  }
-}
-
-byId("body").onkeydown = event => {
-  if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
-  event.preventDefault();
-  byId("append").requestSubmit();
-};
-
-// An append is never repeated by the page: after a lost answer that could store it twice.
-byId("append").onsubmit = async event => {
-  event.preventDefault();
-  const body = byId("body"), status = byId("appended"), at = place;
-  if (body.readOnly) return;
-  const where = () => keyName(at) === keyName(place) ? "" : " to " + keyName(at);
-  body.readOnly = true;
-  let sent = false;
-  try {
-    const record = typedBody(), key = keys.get(keyName(at));
-    say(status, "Appending…");
-    // The server would accept a wrong key, and the stream would then need two.
-    if (await hasWrongKey(at)) throw new Error("this key does not decrypt the stream: enter the right one first");
-    if (key !== keys.get(keyName(at))) throw new Error("the key has changed meanwhile: send the record again");
-    sent = true;
-    const ack = await appendRecord(at, record);
-    body.value = "";
-    say(status, `Appended record ${ack.start.seq_num}${where()}.`);
-    if (!where()) take({ records: [], tail: ack.tail });
-  } catch (error) {
-    const undecided = sent && error.temporary && error.status !== 429 && error.body.code !== "hot_server";
-    const outcome = undecided ? `The record may have been appended${where()}; look before you send it again` : `Not appended${where()}`;
-    say(status, new Error(`${outcome}: ${explained(error).message}`));
-  } finally {
-    body.readOnly = false;
-  }
 };
 

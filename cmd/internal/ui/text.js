@@ -1,7 +1,5 @@
 // Names and records become text nodes. The page's policy forbids parsing any string as HTML.
 
-const byId = id => document.getElementById(id);
-
 function element(name, properties, ...children) {
   const e = Object.assign(document.createElement(name), properties);
   e.append(...children);
@@ -14,7 +12,7 @@ const kindTag = text => element("span", { className: "tag kind" }, text);
 // say sets a status line to a text or an error.
 function say(line, message) {
   const wrong = message instanceof Error;
-  line.className = wrong ? "wrong" : "";
+  line.classList.toggle("wrong", wrong);
   if (wrong) message = message.message.replace(/^./, first => first.toUpperCase());
   if (line.textContent !== message) line.textContent = message; // Screen readers announce each change.
 }
@@ -54,13 +52,16 @@ function textOf(bytes) {
 // So much of a record is shown until the user asks for all of it.
 const preview = { characters: 500, lines: 8, bytes: 32, headers: 8 };
 
+// wholeCharacters returns at most so many UTF-16 units of a longer text. It does not cut through an emoji, or part an accent from its letter.
+const wholeCharacters = (text, most) => text.slice(0, new Intl.Segmenter().segment(text.slice(0, most + 2)).containing(most).index);
+
 // content returns the elements of a record's headers and body.
 function content(record, whole) {
   let cut = false;
   const upTo = (all, most) => {
     if (whole || all.length <= most) return all;
     cut = true;
-    return all.slice(0, most);
+    return typeof all === "string" ? wholeCharacters(all, most) : all.slice(0, most);
   };
   const show = bytes => {
     const text = textOf(bytes);
@@ -83,6 +84,14 @@ function expand(cell, record) {
   cell.replaceChildren();
   for (const part of content(record, true)) cell.append(part); // There may be too many for one call.
   byId("records").focus({ preventScroll: true });
+}
+
+// shellWord quotes a text for a shell, as remedy.ShellWord does in Go.
+function shellWord(text) {
+  if (/^[\w/.:,-][\w/.:,~=-]*$/.test(text)) return text;
+  if (!/[\p{C}\p{Z}]/u.test(text.replaceAll(" ", ""))) return `'${text.replaceAll("'", "'\\''")}'`;
+  const escaped = byte => byte < 0x20 || byte > 0x7e || "'\\!".includes(String.fromCharCode(byte)) ? "\\x" + toHex([byte]) : String.fromCharCode(byte);
+  return `$'${Array.from(new TextEncoder().encode(text), escaped).join("")}'`;
 }
 
 // timeOf leaves a timestamp beyond the year 9999 as a number: clients may use any unit.

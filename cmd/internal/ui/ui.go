@@ -4,12 +4,20 @@
 //	api.js     requests, and reads as server-sent events
 //	text.js    names and records as elements
 //	lists.js   the lists of basins and streams
-//	stream.js  reading, following and appending
+//	stream.js  reading and following
+//	append.js  appending
+//	manage.js  creating and deleting a stream
 //	page.js    the address and the token
 //
 // The token stays in the tab's session storage, and is never part of an address. The page does not
 // append with a key that has just failed to decrypt the stream. Its Content-Security-Policy allows no
 // other script, style or server, and no framing.
+//
+// # Refreshing
+//
+// The two lists and the stream are views of package liveview, so each says how old it is, and loads again
+// five seconds after its last answer. A view stops if the server refuses the token or the key. The page knows the
+// stream by its id, and drops the records that it shows when that stream is deleted.
 //
 // # Reading
 //
@@ -47,6 +55,7 @@ import (
 	"strings"
 
 	"nova/internal/drawing"
+	"nova/internal/liveview"
 )
 
 // Path is where the page is served. The script finds the API at ../v1/.
@@ -65,6 +74,10 @@ var (
 	listsJS string
 	//go:embed stream.js
 	streamJS string
+	//go:embed append.js
+	appendJS string
+	//go:embed manage.js
+	manageJS string
 	//go:embed page.js
 	pageJS string
 )
@@ -72,7 +85,7 @@ var (
 // Handler serves the page as one file. Its policy allows the style and the script by their hashes
 // and not by origin, because the same origin also serves records.
 func Handler() http.Handler {
-	style, script := drawing.Colors+pageCSS, apiJS+textJS+listsJS+streamJS+pageJS
+	style, script := drawing.Colors+pageCSS, liveview.Script+apiJS+textJS+listsJS+streamJS+appendJS+manageJS+pageJS
 	page := strings.NewReplacer("{{style}}", style, "{{script}}", script).Replace(pageHTML)
 	policy := fmt.Sprintf("default-src 'none'; style-src '%s'; script-src '%s'; connect-src 'self'; img-src data:; "+
 		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",

@@ -1,79 +1,87 @@
 
-const byId = id => document.getElementById(id);
-const lookEvery = 5000; // milliseconds
-
-// tabStorage keeps the token across reloads of this tab. It is null if the browser forbids that.
-const tabStorage = (() => { try { return sessionStorage; } catch { return null; } })();
 let token = tabStorage?.getItem("console token") ?? "";
 
 // Locked is the error of a part that the process gives only to an administrator.
 class Locked extends Error {}
 
 // fetchPart asks the process that served the page for a part of it.
-async function fetchPart(path, fields) {
+async function fetchPart(path, fields, signal) {
   const headers = token ? { Authorization: "Bearer " + token } : {};
-  const response = await fetch(path + "?" + new URLSearchParams(fields), { headers, signal: AbortSignal.timeout(40000) });
-  const text = await response.text();
+  const connectionLost = () => { throw new Error("the connection to the process failed"); };
+  const response = await fetch(path + "?" + new URLSearchParams(fields), { headers, signal }).catch(connectionLost);
+  const text = await response.text().catch(connectionLost);
   if (response.headers.has("WWW-Authenticate")) throw new Locked(text);
   if (!response.ok) throw new Error(text);
   const holder = document.createElement("template");
   holder.innerHTML = text;
-  return holder.content;
+  return { content: holder.content, age: 1000 * response.headers.get("Age") };
 }
 
-// showStatus puts new sections in the place of old ones, and leaves alone what is as it was.
-async function showStatus() {
-  try {
-    for (const section of [...(await fetchPart("status", {})).children]) {
-      const old = byId(section.id);
-      if (!old.isEqualNode(section)) old.replaceWith(section);
+const cluster = new View({
+  age: byId("status-age"),
+  load: signal => fetchPart("status", {}, signal),
+  show({ content }) {
+    for (const section of [...content.children]) {
+      byId(section.id).className = section.className;
+      update(byId(section.id), ...section.childNodes);
     }
-    document.body.className = "";
-  } catch (problem) {
+    showState("");
+  },
+  fail(problem) {
     if (problem instanceof Locked) return askForToken(problem.message);
-    document.body.className = "silent";
-    const health = byId("health");
-    health.className = "no-answer";
-    health.querySelector("h1").lastChild.textContent = "This process does not answer";
-  }
-  document.title = byId("health").querySelector("h1").textContent + " · Nova";
+    byId("health").className = "no-answer";
+    updateText(document.querySelector("#health h1").lastChild, "This process does not answer");
+    showState("silent");
+  },
+});
+
+function showState(state) {
+  document.body.className = state;
+  document.title = state === "locked" ? "Nova" : document.querySelector("#health h1").textContent + " · Nova";
 }
 
 // askForToken hides all else. It takes no token that would cross a network in plain text.
 function askForToken(why) {
-  document.body.className = "locked";
-  document.title = "Nova";
+  showState("locked");
   byId("token").disabled = !isSecureContext;
-  byId("refusal").textContent = isSecureContext ? why :
-    "The console needs a token, which this address would get in plain text. Open it at localhost, through ssh -L or kubectl port-forward, or behind a proxy with TLS.";
+  update(byId("refusal"), isSecureContext ? why :
+    "The console needs a token, which this address would get in plain text. Open it at localhost, through ssh -L or kubectl port-forward, or behind a proxy with TLS.");
 }
 
-async function showStreams() {
-  const begin = byId("begin").value;
-  try {
-    const list = await fetchPart("streams", { begin });
-    if (begin === byId("begin").value) byId("list").replaceChildren(list);
-  } catch { /* showStatus says that the process does not answer */ }
+// partView is the view of a part that fills one element. After a failure it keeps its last answer, if it has one.
+function partView(id, path, fields, every) {
+  return new View({
+    age: byId(id + "-age"),
+    every,
+    load: signal => fetchPart(path, fields(), signal),
+    show({ content }) {
+      update(byId(id), content);
+      drawLives();
+    },
+    fail(problem) {
+      if (!byId(id).childElementCount) update(byId(id), `There is no answer: ${problem.message}. Trying again…`);
+    },
+  });
 }
 
-async function showBasins() {
-  try {
-    byId("basins").replaceChildren(await fetchPart("basins", {}));
-  } catch { /* showStatus says that the process does not answer */ }
+const streams = partView("list", "streams", () => ({ begin: byId("begin").value }));
+const basins = partView("basins", "basins", () => ({}));
+// An answer costs requests to the buckets, and may scan whole queues, so this view waits longer.
+const why = partView("answer", "why", () => ({ what: question() }), 15_000);
+
+// question is what follows the # of the page's address. So an answer can be sent on.
+function question() {
+  const text = location.hash.slice(1);
+  try { return decodeURIComponent(text); } catch { return text; } // It was typed with a bare %.
 }
 
-// showWhy explains what stands behind the # of the page's address. So an answer can be sent on.
-async function showWhy() {
-  const what = decodeURIComponent(location.hash.slice(1)), answer = byId("answer");
-  document.forms[0].what.value = what;
-  if (!what) return answer.replaceChildren();
-  answer.ariaBusy = "true";
-  let said;
-  try { said = await fetchPart("why", { what }); } catch (problem) { said = "There is no answer: " + problem.message; }
-  if (what !== decodeURIComponent(location.hash.slice(1))) return; // another question has come since
-  answer.ariaBusy = "false";
-  answer.replaceChildren(said);
-  drawLives();
+function showQuestion() {
+  document.forms[0].what.value = question();
+  // The link that was followed may be part of the old answer.
+  if (byId("answer").contains(document.activeElement)) byId("answer").focus({ preventScroll: true });
+  why.stop();
+  byId("answer").replaceChildren(question() && "Looking…");
+  if (question()) why.refresh();
 }
 
 // drawLives draws the lives of objects, and the line of now. What is right of it is to come.
@@ -99,8 +107,8 @@ function drawLives() {
 
 document.forms[0].addEventListener("submit", event => {
   event.preventDefault();
-  const hash = "#" + encodeURIComponent(event.target.what.value.trim());
-  if (location.hash === hash) showWhy(); else location.hash = hash;
+  const what = event.target.what.value;
+  if (what === question()) showQuestion(); else location.hash = encodeURIComponent(what);
 });
 byId("token").form.addEventListener("submit", event => {
   event.preventDefault();
@@ -108,20 +116,14 @@ byId("token").form.addEventListener("submit", event => {
   tabStorage?.setItem("console token", token);
   event.target.reset();
   showAll();
-  showWhy();
 });
-byId("begin").addEventListener("input", showStreams);
-addEventListener("hashchange", () => { showWhy(); byId("ask").scrollIntoView({ block: "nearest" }); });
+byId("begin").addEventListener("input", () => streams.refresh());
+addEventListener("hashchange", () => { showQuestion(); byId("ask").scrollIntoView({ block: "nearest" }); });
 addEventListener("resize", drawLives);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", drawLives);
 
-const showAll = () => Promise.all([showStatus(), showStreams(), showBasins()]);
-
-async function watch() {
-  for (;;) {
-    if (!document.hidden) await showAll();
-    await new Promise(done => setTimeout(done, lookEvery));
-  }
+function showAll() {
+  for (const view of [cluster, streams, basins]) view.refresh();
+  showQuestion();
 }
-showWhy();
-watch();
+showAll();
