@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"path/filepath"
 	"testing"
 
@@ -57,4 +58,58 @@ func TestThePageOfARunInABrowser(t *testing.T) {
 	if faults := b.run(`faults.join("\n")`); faults != "" {
 		t.Errorf("the script has failed: %s", faults)
 	}
+}
+
+// The keyboard alone chooses an object, lists its events, and follows a line to its event.
+func TestThePageOfARunListsAnObjectsEvents(t *testing.T) {
+	tier.Tools(t)
+	t.Parallel()
+	p := tab{openBrowser(t)}
+	// It needs an object whose key is the beginning of another's, as that of slot 1 is of slot 10's.
+	const findObject = `!!(window.object = data.objects.find(o =>
+		o.watchers?.length && data.objects.some(other => other != o && shortKey(other.key).startsWith(shortKey(o.key)))))`
+	for seed, found := 7, false; !found; seed++ {
+		if seed == 30 {
+			t.Fatal("no seed has such an object")
+		}
+		page := filepath.Join(t.TempDir(), "run.html")
+		succeed(t, "", "sim", "replay", fmt.Sprint(seed), "--html", page)
+		p.load("file://" + page)
+		found = p.b.run(findObject) == "true"
+	}
+
+	p.tabTo("#object")
+	for range 1000 {
+		if p.press("ArrowDown", ""); p.b.run(`$("#object").value == object.key`) == "true" {
+			break
+		}
+	}
+	p.holds("the object", `texts("#detail p.mono") == shortKey(object.key)`)
+	p.tabTo("#detail button")
+	p.press("Enter", "\r")
+	p.holds("its own events, and no others", `{
+		const own = data.events.filter(e => [e.key, e.text, ...e.changes ?? []].some(text => text?.includes(object.key)));
+		const rows = [...document.querySelectorAll("#events li")];
+		own.length > 0 && matching.size == own.length && rows.length == Math.min(own.length, 200) &&
+			rows.every((row, i) => row.textContent.endsWith(shortKey(own[i].text)))
+	}`)
+	p.isAccessible("seed")
+	p.press("Enter", "\r")
+	p.holds("the first of them", `picked == [...matching][0] && texts("#detail").includes(shortKey(object.key))`)
+
+	p.b.run(`$("#filter").value = ""; applyFilter(); pickObject(object)`)
+	p.tabTo("#detail li a")
+	p.press("Enter", "\r")
+	p.holds("the event that has written the watcher", `picked == object.watchers[0].from && document.activeElement.id == "detail"`)
+	p.tabTo("#lanes")
+	p.b.run(`window.before = picked`)
+	p.press("ArrowRight", "")
+	p.holds("the process's next event", `picked > before && data.events[picked].lane == data.events[before].lane`)
+	p.press("ArrowDown", "")
+	p.holds("an event of another process", `data.events[picked].lane > data.events[before].lane`)
+	p.enter("#in", "")
+	p.b.run(`window.before = range.from`)
+	p.enter("#later", "")
+	p.holds("later events", `range.from > before`)
+	p.hasNoFaults()
 }

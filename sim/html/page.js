@@ -54,9 +54,18 @@ function lineOf(i) {
   return 0;
 }
 
-const hasFilter = text => (text || "").includes(filter) || shortKey(text).includes(filter);
+// A filter that is an object's whole key means that object alone: slot 1, and not slots 10 to 19.
+let filterKey = null;
+const hasFilter = text => filterKey ? (text || "").includes(filterKey) : (text || "").includes(filter) || shortKey(text).includes(filter);
 const matches = e => [e.key, e.proc, e.what, e.text, ...(e.changes || [])].some(hasFilter);
-const applyFilter = () => { matching = filter ? new Set(data.events.flatMap((e, i) => matches(e) ? [i] : [])) : null; };
+function applyFilter() {
+  filter = byId("filter").value.trim();
+  filterKey = data.objects.find(o => shortKey(o.key) === filter)?.key;
+  matching = filter ? new Set(data.events.flatMap((e, i) => matches(e) ? [i] : [])) : null;
+  byId("events").replaceChildren();
+  listMoreEvents();
+  draw();
+}
 const isInView = o => o.lives.some(l => position(l.from) <= range.to && (l.to < 0 || position(l.to) >= range.from));
 const filteredObjects = () => data.objects.filter(o => filter ? hasFilter(o.key) || (o.watchers || []).some(w => w.row.includes(filter)) : o.named || isInView(o));
 
@@ -193,11 +202,12 @@ function nearestEvent(px, py) {
   return best;
 }
 const objectAt = py => filteredObjects()[Math.floor((py - axisHeight) / rowHeight)];
+const describe = e => e.at + " ms  " + e.proc + "  " + e.what + "  " + shortKey(e.text);
 function showTip(ev, canvas) {
   const t = byId("tip");
   const e = canvas === lanesCanvas && data.events[nearestEvent(ev.offsetX, ev.offsetY)], o = canvas === objectsCanvas && objectAt(ev.offsetY);
   let text = "";
-  if (e) text = e.at + " ms  " + e.proc + "  " + e.what + "  " + shortKey(e.text);
+  if (e) text = describe(e);
   if (o) {
     const v = toPosition(ev.offsetX), now = (o.watchers || []).filter(w => position(w.from) <= v && (w.to < 0 || position(w.to) > v));
     text = shortKey(o.key) + "\u2003" + now.map(w => w.kind + " " + shortKey(w.row)).join("; ");
@@ -205,6 +215,38 @@ function showTip(ev, canvas) {
   t.style.display = text ? "block" : "none";
   t.textContent = text.slice(0, 300);
   t.style.left = Math.min(innerWidth - 490, ev.clientX + 14) + "px"; t.style.top = ev.clientY + 14 + "px";
+}
+
+// The list of the events that the filter accepts.
+
+const eventsPerPage = 200;
+
+// goToEvent picks an event, and moves the charts to it if they do not show it.
+function goToEvent(i) {
+  const at = position(i), half = (range.to - range.from) / 2;
+  if (at < range.from || at > range.to) setRange(at - half, at + half);
+  pickEvent(i);
+}
+function linkToEvent(i, text) {
+  const link = element("a", "", text);
+  link.setAttribute("href", "#line-" + lineOf(i));
+  link.onclick = ev => {
+    ev.preventDefault();
+    goToEvent(Math.min(i, eventCount - 1));
+    if (!link.isConnected) byId("detail").focus(); // It was part of the details that the event has replaced.
+  };
+  return link;
+}
+// listMoreEvents returns the link of the first event that it adds.
+function listMoreEvents() {
+  const list = byId("events"), all = [...matching ?? []], listed = list.childElementCount;
+  for (const i of all.slice(listed, listed + eventsPerPage)) {
+    list.appendChild(element("li")).append(linkToEvent(i, "line " + lineOf(i)), "  " + describe(data.events[i]));
+  }
+  byId("matches").hidden = !matching;
+  byId("matches").querySelector("h2").textContent = "Events that match the filter: " + all.length.toLocaleString("en");
+  byId("more").hidden = list.childElementCount === all.length;
+  return list.children[listed]?.firstChild;
 }
 
 // The details of one event or object.
@@ -228,6 +270,7 @@ function highlightDifference(text, other) {
   let f = 0; while (f < text.length && f < other.length && text[f] === other[f]) f++;
   let b = 0; while (b < text.length - f && b < other.length - f && text[text.length - 1 - b] === other[other.length - 1 - b]) b++;
   const p = element("pre", "mono state");
+  p.tabIndex = 0; // It scrolls.
   p.append(text.slice(0, f)); if (f < text.length - b) p.append(element("mark", "", text.slice(f, text.length - b))); p.append(text.slice(text.length - b));
   return p;
 }
@@ -237,6 +280,7 @@ function pickEvent(i) {
   picked = i;
   const e = data.events[i], d = byId("detail");
   d.replaceChildren();
+  byId("object").value = "";
   d.append(element("h3", "", e.what + (e.op ? " " + e.op : "") + (e.out ? " → " + e.out : "")));
   d.append(element("div", "hint", e.at + " ms" + (e.n ? ", line " + e.n + " of the log" : "")));
   const put = (name, text) => { if (text) d.append(element("h4", "", name), element("p", "mono", text)); };
@@ -264,27 +308,55 @@ function pickObject(o) {
   if (!o) return;
   const d = byId("detail");
   d.replaceChildren(element("h3", "", "object"), element("p", "mono", shortKey(o.key)));
-  for (const l of o.lives) d.append(element("div", "hint", "from line " + lineOf(l.from) + (l.to < 0 ? ", and it still exists" : " to line " + lineOf(l.to))));
+  const lines = ({ from, to }, unended) => ["from ", linkToEvent(from, "line " + lineOf(from)), ...(to < 0 ? [unended] : [" to ", linkToEvent(to, "line " + lineOf(to))])];
+  for (const l of o.lives) d.appendChild(element("div", "hint")).append(...lines(l, ", and it still exists"));
   const u = element("ul", "mono");
-  for (const w of o.watchers || []) u.append(element("li", "", w.kind + ": " + shortKey(w.row) + "  (line " + lineOf(w.from) + (w.to < 0 ? " on" : " to " + lineOf(w.to)) + ")"));
+  for (const w of o.watchers || []) u.appendChild(element("li")).append(w.kind + ": " + shortKey(w.row) + "  (", ...lines(w, " on"), ")");
   d.append(element("h4", "", "named or watched by"), u);
   const b = element("button", "", "show its events");
-  b.onclick = () => { byId("filter").value = filter = shortKey(o.key); applyFilter(); draw(); };
+  b.onclick = () => {
+    byId("filter").value = shortKey(o.key);
+    applyFilter();
+    byId("events").querySelector("a")?.focus();
+  };
   d.append(b);
+  byId("object").value = o.key;
+}
+
+const passesFilter = i => !matching || matching.has(i);
+
+// neighbour returns the event to which an arrow key leads from the picked one, or -1. Left and right stay with the
+// process. Up and down go to the nearest event of the next process that has one.
+function neighbour(key) {
+  if (picked < 0) return data.events.findIndex((_, i) => position(i) >= range.from && passesFilter(i));
+  const by = key === "ArrowRight" || key === "ArrowDown" ? 1 : -1, lane = data.events[picked].lane;
+  const eventsOf = lane => data.events.flatMap((e, i) => e.lane === lane && passesFilter(i) ? [i] : []);
+  if (key === "ArrowRight") return eventsOf(lane).find(i => i > picked) ?? -1;
+  if (key === "ArrowLeft") return eventsOf(lane).findLast(i => i < picked) ?? -1;
+  for (let next = lane + by; data.lanes[next]; next += by) {
+    const [nearest] = eventsOf(next).sort((a, b) => Math.abs(a - picked) - Math.abs(b - picked));
+    if (nearest !== undefined) return nearest;
+  }
+  return -1;
 }
 addEventListener("keydown", ev => {
-  if (picked < 0 || ev.target.tagName === "INPUT" || ev.key !== "ArrowRight" && ev.key !== "ArrowLeft") return;
-  const by = ev.key === "ArrowRight" ? 1 : -1, lane = data.events[picked].lane;
-  for (let i = picked + by; i >= 0 && i < eventCount; i += by) if (data.events[i].lane === lane && (!matching || matching.has(i))) {
-    if (position(i) < range.from || position(i) > range.to) { const h = (range.to - range.from) / 2; range = { from: position(i) - h, to: position(i) + h }; }
-    pickEvent(i); break;
-  }
+  const onLanes = ev.target === lanesCanvas && ev.key.startsWith("Arrow");
+  const sideways = picked >= 0 && !ev.target.matches("input, select, pre") && ["ArrowLeft", "ArrowRight"].includes(ev.key);
+  if (ev.altKey || !(onLanes || sideways)) return;
   ev.preventDefault();
+  const i = neighbour(ev.key);
+  if (i >= 0) goToEvent(i);
 });
-byId("filter").oninput = ev => { filter = ev.target.value.trim(); applyFilter(); draw(); };
+byId("filter").oninput = applyFilter;
+byId("more").onclick = () => listMoreEvents().focus();
+for (const o of data.objects) byId("object").add(new Option(shortKey(o.key), o.key));
+byId("object").onchange = ev => pickObject(data.objects.find(o => o.key === ev.target.value));
 byId("replies").onchange = ev => { showReplies = ev.target.checked; draw(); };
 byId("axis").onchange = ev => { const f = Math.round(byTime ? 0 : range.from), t = Math.round(byTime ? eventCount : range.to); byTime = ev.target.value === "time"; byTime ? setRange(position(f), position(t)) : setRange(0, eventCount); };
 byId("all").onclick = () => setRange(...fullRange());
+const move = by => setRange(range.from + by * (range.to - range.from), range.to + by * (range.to - range.from));
+byId("earlier").onclick = () => move(-.5);
+byId("later").onclick = () => move(.5);
 byId("in").onclick = () => zoom(.5);
 byId("out").onclick = () => zoom(2);
 byId("fault").hidden = !data.opensAt;
