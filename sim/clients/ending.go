@@ -99,6 +99,13 @@ func (w *Workload) isLiveEpoch(s *sim.Sim, star string, epoch uint64) bool {
 	return false
 }
 
+// isWaitOfAJob reports whether a job sleeps, or has long awaited a reply. A gate withholds replies for as long as its own
+// check is slow, and the job then goes on with a marker that others have finished.
+func isWaitOfAJob(e *sim.Effect) bool {
+	isOverdue := e.Proc.Clock()-e.SentByClock > e.Proc.Env.Dials.RequestLife
+	return e.Path.Len() > 1 && !e.OfGate() && (e.Op.Kind == core.KWait || isOverdue)
+}
+
 // UnfinishedWork returns what is left to do, or "".
 func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 	if w.cluster != nil {
@@ -128,7 +135,7 @@ func (w *Workload) UnfinishedWork(s *sim.Sim) string {
 		if left := w.unansweredBy(p); left != "" {
 			return left
 		}
-		if auditor && slices.ContainsFunc(p.InFlight(), func(e *sim.Effect) bool { return e.Op.Kind == core.KWait && e.Path.Len() > 1 && !e.OfGate() }) {
+		if auditor && slices.ContainsFunc(p.InFlight(), isWaitOfAJob) {
 			return "a duty of " + p.Name + " still waits"
 		}
 		if auditor && !audit.blind {
