@@ -134,16 +134,12 @@ const (
 
 // ReadUncached is ReadRange for a machine that asks what this very store has.
 func ReadUncached(o Obj, off, n int64) Op {
-	op := ReadRange(o, off, n)
-	op.Num = Uncached
-	return op
+	return Op{Kind: KReadRange, Store: o.Store, Key: o.Key, Off: off, Len: n, Num: Uncached}
 }
 
 // ReadSourceFooter is ReadRange for a source of a rewrite. A host may fetch a small object's records with the same request.
 func ReadSourceFooter(o Obj, off, n int64) Op {
-	op := ReadRange(o, off, n)
-	op.Num = WithRecords
-	return op
+	return Op{Kind: KReadRange, Store: o.Store, Key: o.Key, Off: off, Len: n, Num: WithRecords}
 }
 
 // ReadTail reads the last n bytes, or the whole object where it is shorter.
