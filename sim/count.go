@@ -309,11 +309,12 @@ const (
 	ScrubFound                         // the scrub has reported a harmed object within one pass
 	ObjectRebuilt                      // a damaged settled object whose records all had a copy is replaced by a whole one
 	RebuildImpossible                  // a settled object is recorded as damaged, and some of its records have no copy
+	ErasureProven                      // the erasure time passes the deletion of a stream that had records
 	situations
 )
 
 var situationNames = [situations]string{"times-apart", "times-fall", "full-txn", "clock-behind", "tour-injected", "request-aimed", "fault-aimed", "reap-under-faults", "round-awaited", "scrub-passed", "scrub-found",
-	"object-rebuilt", "rebuild-impossible"}
+	"object-rebuilt", "rebuild-impossible", "erasure-proven"}
 
 func (x Situation) String() string {
 	if x < situations {

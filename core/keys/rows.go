@@ -6,6 +6,7 @@ import "nova/core"
 const (
 	GenerationKey = "generation" // of the cluster; a restore of the metastore raises it
 	ClusterKey    = "cluster"    // whose rows these are, and which stores are theirs
+	ErasedKey     = "erased"     // a time: the records of all streams that were deleted before it are gone
 )
 
 // Star is the registration of a star. The row is leased: it stands while the star

@@ -264,7 +264,7 @@ func JudgeUnchanged(prev, next *Snapshot) (bad []Breach) {
 
 // steadyKey is the key by which Fixed compares a row, or "" if the row may change.
 func (r *rest) steadyKey(key string) string {
-	for _, p := range [...]string{"lease/", "star/", "auditor/", keys.TermKey, keys.StampKey} {
+	for _, p := range [...]string{"lease/", "star/", "auditor/", keys.TermKey, keys.StampKey, keys.ErasedKey} {
 		if strings.HasPrefix(key, p) {
 			return ""
 		}

@@ -140,7 +140,7 @@ func (j *Judge) enterByKey(f *fact, add bool) {
 	case "change", keys.StampKey: // The rows that these copy are judged.
 	case "gone":
 		j.enterDecommission(f, add)
-	case "counter", "generation":
+	case "counter", "generation", keys.ErasedKey:
 		j.enterNumber(f, add)
 	case keys.ClusterKey:
 		if key != keys.ClusterKey {
@@ -191,7 +191,7 @@ func (j *Judge) enterNumber(f *fact, add bool) {
 	n, err := format.DecodeNumber(f.row.Val)
 	f.check(err)
 	switch f.row.Key {
-	case keys.CounterEpoch, keys.GenerationKey, keys.StreamCounter(n):
+	case keys.CounterEpoch, keys.GenerationKey, keys.ErasedKey, keys.StreamCounter(n):
 	default:
 		f.refuse(0, "no row of nova has this key")
 		return

@@ -240,6 +240,7 @@ func (w *Workload) unsettled(s *sim.Sim) string {
 // ReadEverything reads every stream back.
 func (w *Workload) ReadEverything(s *sim.Sim) {
 	w.scrubs.Finish()
+	w.erasures.Finish()
 	if w.cluster != nil {
 		w.cluster.TryAtRest()
 	}

@@ -12,6 +12,7 @@ import (
 	"nova/core/serve"
 	"nova/sim"
 	"nova/sim/checks"
+	"nova/sim/internal/erasures"
 	"nova/sim/internal/lateness"
 	"nova/sim/internal/scrubs"
 	"nova/sim/internal/trials"
@@ -29,6 +30,7 @@ func (w *Workload) beginTheme(s *sim.Sim) {
 	lateness.Observe(s, w.judge)
 	if s.Options.Scrubs {
 		w.scrubs = scrubs.Observe(s, w.judge, scrubbed{w})
+		w.erasures = erasures.Observe(s, w.judge, scrubbed{w})
 	}
 	if s.Options.Trials {
 		trials.Observe(s, w.judge)

@@ -8,6 +8,7 @@ import (
 	"nova/core/serve"
 	"nova/sim"
 	"nova/sim/checks"
+	"nova/sim/internal/erasures"
 	"nova/sim/internal/oracle"
 	"nova/sim/internal/restores"
 	"nova/sim/internal/scrubs"
@@ -21,6 +22,7 @@ type Workload struct {
 	oracle   *oracle.Oracle    // nil: nothing is judged
 	cluster  *restores.Cluster // nil: it keeps no backups
 	scrubs   *scrubs.Scrubs    // nil: the run has no scrub
+	erasures *erasures.Watches // runs beside the scrub
 	stars    []*starActor
 	auditors []sim.Actor
 

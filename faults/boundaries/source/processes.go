@@ -34,7 +34,7 @@ var otherMachines = map[string][]string{
 	"reclaim":      {"reclaim.Object"},
 	"incident":     {"incident.Keep"},
 	"scrub":        {"duty.RecordCheck", "duty.CopyCheck"},
-	"scrubber":     {"scrub.Scrub"},
+	"scrubber":     {"scrub.Scrub", "witness.Watch"},
 	"accept":       {"admin.AcceptLoss"},
 }
 
