@@ -31,6 +31,7 @@ type Config struct {
 	Memory  Memory
 	Tokens  *Tokens // nil: everybody may do everything
 	Usage   Usage   // nil: nothing is counted
+	Storage Storage // nil: the service keeps no objects
 	// Domain is the host name below which a basin's name may stand: with "nova.example.com",
 	// the host "my-basin.nova.example.com" names the basin my-basin.
 	Domain string

@@ -217,8 +217,18 @@ func (h *handler) listStreams(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	options, err := s2.ParseStreamListOptions(r.URL.Query())
+	if err == nil && options.Require != "" {
+		err = checkCovers(rights, basin, l.Prefix, s2.OpListStreams, options.Require)
+	}
+	if err != nil {
+		return err
+	}
 	if tails != "" {
 		return h.listTails(w, r, rights, basin, l, tails)
+	}
+	if options.Erasure != "" {
+		return h.answerErasure(w, r, rights, basin, l.Prefix, options)
 	}
 	page, more, err := access.Listing[s2.StreamInfo]{
 		Op: s2.OpListStreams, Basin: basin, Name: func(s s2.StreamInfo) string { return s.Name },
@@ -227,10 +237,13 @@ func (h *handler) listStreams(w http.ResponseWriter, r *http.Request) error {
 			return page.Streams, page.HasMore, err
 		},
 	}.Page(rights, l)
+	if err == nil && options.Usage {
+		err = h.addStoredBytes(r.Context(), rights, basin, page)
+	}
 	for i := range page {
 		page[i].Name = strings.TrimPrefix(page[i].Name, rights.AutoPrefix)
 	}
-	return h.answerFound(w, r, s2.StreamList{Streams: page, HasMore: more}, err)
+	return h.answerFound(w, r, s2.StreamList{Streams: page, HasMore: more, Covers: options.Require}, err)
 }
 
 func (h *handler) createStream(w http.ResponseWriter, r *http.Request) error {

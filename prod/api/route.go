@@ -15,7 +15,7 @@ var listParameters = []string{"prefix", "start_after", "limit"}
 // honoured has the conditions and bounds that each route reads.
 var honoured = map[string][]string{
 	"GET /v1/basins":                   append([]string{"usage"}, listParameters...),
-	"GET /v1/streams":                  append([]string{"tails"}, listParameters...),
+	"GET /v1/streams":                  append([]string{"tails", "usage", "require", "erasure", "deleted_at"}, listParameters...),
 	"GET /v1/access-tokens":            listParameters,
 	"GET /v1/streams/{stream}/records": {"seq_num", "timestamp", "tail_offset", "count", "bytes", "until", "wait", "clamp", "tags"},
 	"DELETE /v1/streams/{stream}":      {"If-Match"},

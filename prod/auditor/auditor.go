@@ -113,6 +113,7 @@ func Start(c *cluster.Cluster, cfg Config) (*Auditor, error) {
 		env := a.Host.Env
 		watch.Go(func() { a.keepScrubbing(watching, c, &env, log) })
 		watch.Go(func() { keepErasing(watching, c.Metadata, staging) })
+		watch.Go(func() { a.watchErasure(watching, c, &env, log) })
 		watch.Go(func() { pauses.keep(watching, c, log) })
 		for _, store := range c.StoreNames() {
 			watch.Go(func() { c.WatchBucket(watching, store) })

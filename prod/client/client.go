@@ -211,9 +211,8 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 			}
 		}
 		if c.undo != nil {
-			var before, window int64
-			if _, err := fmt.Sscan(answer.Header.Get(UndoHeader), &before, &window); err == nil {
-				c.undo(time.UnixMilli(before), time.Duration(window)*time.Millisecond)
+			if clock, ok := clockIn(answer.Header); ok {
+				c.undo(clock.Before, clock.UndoWindow)
 			}
 		}
 		return answer, nil

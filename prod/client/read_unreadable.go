@@ -16,7 +16,10 @@ type batchReader struct {
 
 // read also returns the index of the star that it has asked.
 func (b batchReader) read(ctx context.Context, from, count uint64) (_ s2.ReadBatch, star int64, _ error) {
-	ask := s2.Read{From: s2.FromSeqNum, Start: from, Count: &count}
+	return b.send(ctx, s2.Read{From: s2.FromSeqNum, Start: from, Count: &count})
+}
+
+func (b batchReader) send(ctx context.Context, ask s2.Read) (_ s2.ReadBatch, star int64, _ error) {
 	r := &request{
 		method: "GET", path: b.s.path() + "/records", query: ask.Query(), basin: b.s.basin, noKey: b.s.noKey, want: success{media: s2.Protobuf},
 		fields: append([]string{"Accept", s2.Protobuf.ContentType()}, b.conditions...), only: b.star,

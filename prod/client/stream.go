@@ -113,10 +113,7 @@ func (s *Stream) tail(ctx context.Context, fields ...string) (tail s2.Position, 
 // alone: the request names the stream's id or, if the token may not read that, is not sent again
 // after a lost answer.
 func (s *Stream) Delete(ctx context.Context) error {
-	r := &request{method: "DELETE", path: s.path(), basin: s.basin, want: deleted}
-	r.isGone = func(ctx context.Context) bool {
-		return lacks(s.c.Streams(ctx, s.basin, s.name), func(i s2.StreamInfo) bool { return i.Name == s.name && i.DeletedAt == nil })
-	}
+	r := s.deleteRequest()
 	var id string
 	_, err := s.Config(ctx) // Asking for the tail may create a stream.
 	if err == nil {
@@ -129,6 +126,14 @@ func (s *Stream) Delete(ctx context.Context) error {
 	}
 	_, err = s.c.call(ctx, r, nil, nil)
 	return err
+}
+
+func (s *Stream) deleteRequest() *request {
+	r := &request{method: "DELETE", path: s.path(), basin: s.basin, want: deleted}
+	r.isGone = func(ctx context.Context) bool {
+		return lacks(s.c.Streams(ctx, s.basin, s.name), func(i s2.StreamInfo) bool { return i.Name == s.name && i.DeletedAt == nil })
+	}
+	return r
 }
 
 // AppendNothing returns the tail to a token that may append, trim or fence. Like any append, it
@@ -161,8 +166,7 @@ func (s *Stream) Command(ctx context.Context, command s2.Command, token *string)
 
 // Streams lists the streams of a basin whose names have a prefix.
 func (c *Client) Streams(ctx context.Context, basin, prefix string) iter.Seq2[s2.StreamInfo, error] {
-	return list(ctx, c, "/streams", basin, prefix,
-		func(p s2.StreamList) ([]s2.StreamInfo, bool) { return p.Streams, p.HasMore }, func(s s2.StreamInfo) string { return s.Name })
+	return list(ctx, c, "/streams", basin, prefix, openStreamList, nameOfStream)
 }
 
 // Batch is records that are appended whole or not at all.

@@ -26,9 +26,15 @@ type Worker struct {
 	// Follow keeps the worker running. Otherwise it ends once it has delivered every record that was
 	// acknowledged before it began.
 	Follow bool
+	// Since and Until, unless zero, limit an export to the records whose timestamps are from Since on, and before Until.
+	Since, Until time.Time
 
 	// Handle takes the next records of a stream, including trims and fences. An error ends the work.
 	Handle func(stream s2.StreamTail, records []s2.SequencedRecord) error
+	// HandleGone, unless nil, takes the event that a stream is gone, also if that happened while no worker ran. Each
+	// event comes at least once, after the delivered records of its stream, and before any record of a later stream of
+	// that name. It counts as a record for Flush and Room. An error ends the work.
+	HandleGone func(Gone) error
 	// Flush, unless nil, makes the results of Handle durable. It is called before positions are saved.
 	// An error ends the work, and the records since the last Flush are delivered again by the next.
 	Flush func() error
@@ -79,7 +85,9 @@ func (c *Client) workOn(ctx context.Context, disk positions.Disk, w Worker) erro
 }
 
 func (w Worker) openPositions(disk positions.Disk) (*positions.File, error) {
-	switch {
+	switch isUnlimited := w.Since.IsZero() && w.Until.IsZero(); {
+	case w.Positions != "" && !isUnlimited:
+		return nil, errors.New("a worker with Positions cannot have Since or Until: it would pass over the other records for good")
 	case w.Positions != "":
 		return positions.Open(disk, w.Positions)
 	case w.Follow:
@@ -116,7 +124,7 @@ func (r *work) run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err == nil:
-		case !r.Follow || !r.listed || needsAPerson(err):
+		case !r.Follow || !r.listed || needsAPerson(err) || errors.As(err, new(handlerError)):
 			return err
 		default:
 			r.Report(Notice{Kind: ListFailed, Err: err})
@@ -203,7 +211,7 @@ func (r *work) beginReads(ctx context.Context) {
 		}
 		p, _ := r.file.Get(b.ID)
 		b.readAt = time.Now()
-		go func() { r.results <- r.c.readBacklog(ctx, r.Basin, b, p) }()
+		go func() { r.results <- r.read(ctx, b, p) }()
 	}
 }
 

@@ -49,6 +49,7 @@ func (r *work) list(ctx context.Context) error {
 	var origin s2.ListOrigin
 	seen, uniform := map[string]bool{}, true
 	isFirst := !r.listed
+	var earlier predecessors
 	which := s2.CurrentTails
 	if r.Follow { // A later list has the rest, and these cost no request to a bucket.
 		which = s2.AbsorbedTails
@@ -69,12 +70,17 @@ func (r *work) list(ctx context.Context) error {
 		r.file.Cluster, r.listed, origin, more = page.Cluster, true, page.ListOrigin, page.HasMore && len(page.Streams) > 0
 		for _, s := range page.Streams {
 			seen[s.ID], l.StartAfter = true, s.Name
+			if err := r.forgetReplaced(&earlier, s, origin); err != nil {
+				return err
+			}
 			r.compare(s, origin)
 		}
 	}
 	r.isNewFile = false
 	if uniform { // A restore or a change of the token between two pages could hide a stream.
-		r.forgetAllBut(seen, origin)
+		if err := r.forgetAllBut(seen, origin); err != nil {
+			return err
+		}
 	}
 	if isFirst && len(seen) == 0 {
 		r.Report(Notice{Kind: NoStreams})
@@ -93,18 +99,16 @@ func (r *work) compare(s s2.StreamTail, origin s2.ListOrigin) {
 		}
 		return
 	}
-	if created := s.CreatedAt.UnixMilli(); !known || p.Created != created {
-		if p.Next > 0 { // A restored copy has given the id out again.
-			r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next, Missed: true})
-		} else if known {
-			r.forget(p, true)
-		}
-		p = positions.Position{ID: s.ID, Created: created}
+	if !known {
+		p = positions.Position{ID: s.ID, Created: s.CreatedAt.UnixMilli()}
 		if r.isNewFile {
 			p.Initial = tail
 		}
 	}
 	p.Stream, p.Scope, p.Listed = s.Name, origin.Scope, tail
+	if p.Next < tail && s.LastTimestamp < timestampOf(r.Since) { // The export wants none of its records.
+		p.Next, p.Timestamp = tail, s.LastTimestamp
+	}
 	switch {
 	case p.Next == 0, tail == p.Next && s.LastTimestamp == p.Timestamp:
 		p.Generation = origin.Generation
@@ -135,12 +139,14 @@ func minTail(s s2.StreamTail) uint64 {
 }
 
 // forgetAllBut forgets the streams that a complete list lacks. Those of another scope may only be out of sight.
-func (r *work) forgetAllBut(seen map[string]bool, origin s2.ListOrigin) {
+func (r *work) forgetAllBut(seen map[string]bool, origin s2.ListOrigin) error {
 	for p := range r.file.All() {
 		switch b := r.behind[p.ID]; {
 		case seen[p.ID], b != nil && b.queued: // A read finds out.
 		case p.Scope == origin.Scope:
-			r.forget(p, p.Generation != origin.Generation)
+			if err := r.forget(p, p.Generation != origin.Generation); err != nil {
+				return err
+			}
 		case p.Scope != "":
 			r.Report(Notice{Kind: Unlisted, Stream: p.Stream, ID: p.ID, From: p.Next, To: p.Next})
 			p.Scope = ""
@@ -148,15 +154,5 @@ func (r *work) forgetAllBut(seen map[string]bool, origin s2.ListOrigin) {
 			delete(r.behind, p.ID)
 		}
 	}
-}
-
-// forget drops a stream that is gone. If the generation has changed since it was last seen, nobody may have deleted
-// it: a takeover looks like the restore of a copy.
-func (r *work) forget(p positions.Position, restored bool) {
-	r.Report(Notice{
-		Kind: Deleted, Stream: p.Stream, ID: p.ID, From: p.Next, To: max(p.Next, p.Listed),
-		Restored: restored, Missed: restored || p.Listed > p.Next,
-	})
-	r.file.Remove(p.ID)
-	delete(r.behind, p.ID)
+	return nil
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // backlog is a stream whose position is not at its listed tail, or must be checked.
-// Invariant: while it is queued, only take changes it or moves its position.
+// Invariant: while it is queued, only take changes it or moves its position. A list may forget it.
 type backlog struct {
 	s2.StreamTail
 	origin s2.ListOrigin
@@ -106,6 +106,9 @@ func (r *work) take(ctx context.Context, result readResult) error {
 	b, tail := result.of, minTail(result.of.StreamTail)
 	p, _ := r.file.Get(b.ID)
 	b.queued = false
+	if r.behind[b.ID] != b { // A list has shown its successor meanwhile.
+		return nil
+	}
 	wasChecked := b.isChecked(p)
 	refusal, _ := errors.AsType[*s2.Error](result.err)
 	isLost := refusal != nil && refusal.Lost != nil
@@ -114,8 +117,7 @@ func (r *work) take(ctx context.Context, result readResult) error {
 	}
 	switch {
 	case s2.HasCode(result.err, s2.CodeStreamNotFound):
-		r.forget(p, false)
-		return nil
+		return r.forget(p, false)
 	case result.diverged: // Nothing says since when, so the stream begins anew.
 		r.Report(Notice{Kind: Diverged, Stream: p.Stream, ID: p.ID, To: p.Next, Missed: true})
 		p.Next, p.Timestamp, p.Generation = 0, 0, b.origin.Generation
@@ -162,9 +164,10 @@ func (r *work) deliver(ctx context.Context, b *backlog, p positions.Position, re
 	tail, first := minTail(b.StreamTail), records[0].SeqNum
 	p = r.skip(Trimmed, p, min(first, tail))
 	n := 0
-	for n < len(records) && records[n].SeqNum == first+uint64(n) && records[n].SeqNum < tail {
+	for n < len(records) && records[n].SeqNum == first+uint64(n) && records[n].SeqNum < tail && !r.isTooLate(&records[n]) {
 		n++
 	}
+	endsEarly := n < len(records) && records[n].SeqNum == first+uint64(n) && r.isTooLate(&records[n])
 	for records = records[:n]; len(records) > 0; records = records[n:] {
 		if err := ctx.Err(); err != nil {
 			return p, err
@@ -181,10 +184,16 @@ func (r *work) deliver(ctx context.Context, b *backlog, p positions.Position, re
 			}
 		}
 	}
+	if endsEarly && p.Next < tail { // Timestamps never fall within a stream.
+		p.Next, p.Timestamp = tail, 0
+	}
 	return p, nil
 }
 
 func (r *work) skip(why NoticeKind, p positions.Position, to uint64) positions.Position {
+	if why == Trimmed && r.seeks(p) { // The export does not want the records before the first that it has found.
+		p.Next, p.Timestamp = max(p.Next, to), 0
+	}
 	if to > p.Next {
 		predatesWorker := why == Trimmed && p.Next == 0 && to <= p.Initial
 		r.Report(Notice{Kind: why, Stream: p.Stream, ID: p.ID, From: p.Next, To: to, Missed: !predatesWorker})

@@ -39,6 +39,8 @@ var (
 	// asHelper is for work that no grace decides. It deletes only its own probes, the copies of ended pauses, and
 	// the misplaced objects that a repair has copied to the home.
 	asHelper = role{gate: wholeGate}
+	// asWitness is for the erasure watch, which deletes nothing, and writes a time.
+	asWitness = role{gate: wholeGate, checksDates: true}
 	// asTrial is for dry runs, whose interceptor sends no write or delete to a store.
 	asTrial = role{}
 )
@@ -188,13 +190,22 @@ func (c *Cluster) AuditorHost(id string, p AuditorParts, tally *Counters, log *s
 
 // ScrubHost makes the host of an auditor's scrub. It reads past every cache, and within the auditor's budgets.
 func (c *Cluster) ScrubHost(auditor *Host, log *slog.Logger) (*Host, error) {
-	d, err := c.draft(c.Dials.SessionTTL, "scrub", auditor.Counters, log)
+	return c.observerHost("scrub", asHelper, auditor, log)
+}
+
+// ErasureHost makes the host of an auditor's erasure watch, which reads as the scrub does.
+func (c *Cluster) ErasureHost(auditor *Host, log *slog.Logger) (*Host, error) {
+	return c.observerHost("erasure", asWitness, auditor, log)
+}
+
+func (c *Cluster) observerHost(id string, r role, auditor *Host, log *slog.Logger) (*Host, error) {
+	d, err := c.draft(c.Dials.SessionTTL, id, auditor.Counters, log)
 	if err != nil {
 		return nil, err
 	}
 	d.Stores, d.Bytes, d.Requests, d.ScanAt = c.UncachedStores(), auditor.bytes, auditor.requests, c.Checked.Rows
 	d.Widths.Gets, d.Widths.Scans, d.Widths.Reads, d.Unhedged = 1, 2, 4, true
-	return d.finish(asHelper)
+	return d.finish(r)
 }
 
 // OperatorHost makes a host for a duty's work outside the duties. tally may be nil.

@@ -102,6 +102,8 @@ type StreamInfo struct {
 	DeletedAt *time.Time `json:"deleted_at"`
 	Cipher    *string    `json:"cipher"` // nil: the stream is plain
 
+	StoredBytes *int64 `json:"stored_bytes,omitempty"` // only in a list that asks for it
+
 	Existed bool `json:"-"` // in the result of a create: an earlier request with the same token made it
 }
 
@@ -145,6 +147,7 @@ func (p Page[T]) MarshalJSON() ([]byte, error) {
 type StreamList struct {
 	Streams Page[StreamInfo] `json:"streams"`
 	HasMore bool             `json:"has_more"`
+	Covers  Op               `json:"covers,omitempty"` // confirms StreamListOptions.Require, which other servers ignore
 }
 
 // BasinList answers a list of basins.

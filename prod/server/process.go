@@ -169,7 +169,7 @@ func (p *Process) startServer(ctx context.Context, on *cluster.Cluster, r Roles)
 func (p *Process) serveAPI(on *cluster.Cluster, service api.Service, r Roles, open <-chan struct{}) (url string, err error) {
 	config := r.API
 	config.Service, config.Ending, config.Log = service, p.Begun(), p.Log
-	config.Usage, config.Headers = on.BasinUsage(), p.Counters
+	config.Usage, config.Storage, config.Headers = on.BasinUsage(), storage{on}, p.Counters
 	config.Memory = api.Memory{
 		Requests: on.Memory.Requests, Bodies: on.Memory.Bodies, Answers: on.Memory.Answers, Sessions: on.Memory.Sessions,
 		ForwardedRequests: on.Memory.ForwardedRequests, ForwardedBodies: on.Memory.ForwardedBodies,

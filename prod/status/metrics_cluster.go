@@ -66,6 +66,7 @@ func damageMetrics(s scrape, c *cluster.Cluster) {
 		s.gauge("nova_invariant_violations", "violations of the invariants that the last nova verify --report has found: the same in every auditor", float64(found.Count))
 	}
 	scrubMetrics(ctx, s, c)
+	erasureMetrics(ctx, s, c)
 }
 
 // copiesReadEvery bounds the requests that scrapes send to a bucket for the history of its copies.

@@ -114,7 +114,7 @@ func memberLine(m *meta.Member) string {
 
 func (s *Status) printParts(w io.Writer) {
 	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\nundo\t%s\n", s.Format, s.metastoreBackupLine(), s.undoLine()) // The caller's Flush reports errors.
-	_, _ = fmt.Fprintf(w, "scrub\t%s\n", s.scrubLine())
+	_, _ = fmt.Fprintf(w, "scrub\t%s\nerasure\t%s\n", s.scrubLine(), s.erasureLine())
 	if s.Cuts > 0 {
 		_, _ = fmt.Fprintf(w, "cuts\t%s of a dead star ended lately: %s lists records behind the end\n",
 			count(s.Cuts, "chain", "chains"), s.spell.Command("nova lost ls --dropped"))

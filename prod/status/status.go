@@ -21,7 +21,9 @@ import (
 	"nova/prod/auditor"
 	"nova/prod/cluster"
 	"nova/prod/meta"
+	"nova/prod/proof"
 	"nova/prod/restore"
+	"nova/prod/s2"
 )
 
 // Verdict is what a status comes to.
@@ -61,6 +63,8 @@ type Status struct {
 	Damage  Damage  `json:"damage"`
 	Scrub   Scrub   `json:"scrub"`
 	Cuts    int64   `json:"cuts"` // chains that may have dropped slots
+
+	Erasure s2.ErasureTime `json:"erasure"`
 
 	Holds  []restore.Held `json:"holds,omitempty"`          // of unfinished recoveries
 	Closed []Closed       `json:"closed,omitempty"`         // their results
@@ -154,6 +158,7 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	read("damage", func() (err error) { s.Damage, err = o.damage(ctx); return err })
 	read("the last check of the invariants", func() (err error) { s.Violations, err = admin.RecordedViolations(ctx, o.Metadata); return err })
 	read("the scrub", func() (err error) { s.Scrub, err = o.scrub(ctx, s.At); return err })
+	read("the erasure time", func() (err error) { s.Erasure, err = proof.Time(ctx, o.Metadata); return err })
 	read("the cut chains", func() (err error) { s.Cuts, err = admin.CountCuts(ctx, o.Metadata); return err })
 	read("pauses", func() (err error) { s.Pauses, err = auditor.Pauses(ctx, o.Metadata); return err })
 	for q := range keys.Queue(keys.Queues) {

@@ -16,6 +16,7 @@ import (
 	"nova/internal/human"
 	"nova/prod/auditlog"
 	"nova/prod/auditor"
+	"nova/prod/s2"
 	"nova/prod/store"
 )
 
@@ -28,6 +29,8 @@ type Explanation struct {
 	Facts []Fact `json:"facts"` // the evidence, and what comes next
 	Found bool   `json:"found"` // it exists, or the auditors' audit logs tell of it
 	Life  *Life  `json:"life,omitempty"`
+
+	Erasure *s2.Erasure `json:"erasure,omitempty"` // only for a question about one
 }
 
 // Fact is one piece of evidence. At is when it became true, or will; 0: no time is known.

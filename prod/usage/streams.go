@@ -3,6 +3,7 @@ package usage
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"nova/core"
@@ -56,19 +57,51 @@ func MeasureTenant(ctx context.Context, meta Reader, t tenant.ID) (bytes int64, 
 		}
 		ids = append(ids, named...)
 	}
+	streams, err := measureLive(ctx, meta, ids)
+	for _, s := range streams {
+		bytes += s.bytes
+	}
+	return bytes, err
+}
+
+// MeasureStreams returns the live bytes of each of some streams, as MeasureTenant counts them. Their names must ascend.
+func MeasureStreams(ctx context.Context, meta Reader, basin string, names []string) ([]int64, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	idOf := map[string]uint64{}
+	if _, err := meta.Rows(ctx, 0, keys.Name(basin, names[0]), keys.Name(basin, names[len(names)-1])+"\x00", func(r core.Row) error {
+		_, name, badKey := keys.ParseName(r.Key)
+		of, badValue := format.DecodeName(r.Val)
+		if _, isAsked := slices.BinarySearch(names, name); isAsked {
+			idOf[name] = of.ID
+			return cmp.Or(badKey, badValue)
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	streams, err := measureLive(ctx, meta, slices.Collect(maps.Values(idOf)))
+	sizes := make([]int64, len(names))
+	for i, name := range names {
+		if id, exists := idOf[name]; exists && err == nil {
+			sizes[i] = streams.find(id).bytes
+		}
+	}
+	return sizes, err
+}
+
+func measureLive(ctx context.Context, meta Reader, ids []uint64) (sizedStreams, error) {
 	streams, z := streamsOf(ids), sizer{meta: meta}
 	if err := z.readEach(ctx, streams, keys.Trim, keys.ParseTrim, func(s *sizedStream, value string) {
 		s.watermark, _ = format.DecodeNumber(value)
 	}); err != nil {
-		return 0, err
+		return nil, err
 	}
 	if _, err := z.finish(ctx, streams, measuredRefs); err != nil {
-		return 0, err
+		return nil, err
 	}
-	for _, s := range streams {
-		bytes += s.bytes
-	}
-	return bytes, nil
+	return streams, nil
 }
 
 // collect decodes the row with a key, or those with a prefix. nova verify reports the damaged ones.
