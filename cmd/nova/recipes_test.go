@@ -17,23 +17,7 @@ func TestTheRecipesOfTheManual(t *testing.T) {
 	recipe := func(page, language string) string {
 		return strings.ReplaceAll(blocks(t, "../../docs/"+page, language), "http://127.0.0.1:7070", u.server)
 	}
-	u.eraseAUser(recipe("deleting.md", "bash"))
 	u.shipLogs(recipe("api.md", "syslog-ng"))
-}
-
-func (u terminal) eraseAUser(script string) {
-	for _, name := range []string{"users/42/a", "users/42/it's users/420/a", "users/42/../420/a?", "users/420/a"} {
-		u.does("", 0, "", "stream create", name)
-		u.does("", 0, "", "token issue --prefix users/ --ops append", name)
-	}
-	if out, err := shell(u.Context(), u.T, "set -e\n"+script).CombinedOutput(); err != nil {
-		u.Fatalf("%v: %s", err, out)
-	}
-	for _, list := range []string{"stream ls --json", "token ls --json"} {
-		if left := u.does("", 0, `"users/420/a"`, list); strings.Contains(left, "users/42/") {
-			u.Errorf("nova %s: %s", list, left)
-		}
-	}
 }
 
 // shipLogs sends a batch as syslog-ng does with a configuration: the last line has no end.

@@ -7,13 +7,16 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"nova/cmd/internal/cli"
 	"nova/cmd/internal/cmdio"
 	"nova/cmd/internal/target"
+	"nova/internal/human"
 	"nova/prod/client"
+	"nova/prod/s2"
 )
 
 // workerFlags make nova stream read a worker.
@@ -21,6 +24,8 @@ type workerFlags struct {
 	prefix, positions, exec string
 	follow, asJSON          *bool
 	limit                   *uint64
+	since, until            *time.Time
+	deletions               bool
 }
 
 // addWorker gives the command read its form without a name.
@@ -29,13 +34,16 @@ func (s *streamCommand) addWorker(read *cobra.Command, w *workerFlags) {
 	f.StringVar(&w.prefix, "prefix", "", "instead of NAME: read all streams whose names begin with this ('': all)")
 	f.StringVar(&w.positions, "positions", "", "with --prefix: `file` that keeps how far each stream has been read")
 	f.StringVar(&w.exec, "exec", "", "with --prefix: shell `command` that gets each batch of records on standard input, and accepts it by exiting with 0")
+	f.BoolVar(&w.deletions, "deletions", false, "with --positions and --json: also write a line for each stream that is gone")
 	cmdio.OnlyOnCommandLine(f, "exec")
-	cmdio.OnlyOnCommandLine(f, "prefix") // NOVA_PREFIX may be meant for another command.
+	cmdio.OnlyOnCommandLine(f, "deletions") // It changes what a program must expect.
+	cmdio.OnlyOnCommandLine(f, "prefix")    // NOVA_PREFIX may be meant for another command.
 	read.Long = read.Short + `.
 
 To export all streams whose names begin with P, give --prefix P instead of NAME.
 The output has every record that was acknowledged before the command began,
-each with its stream's name, or the command exits with 1.
+each with its stream's name, or the command exits with 1. --since and --until
+limit an export by the records' timestamps.
 
 To handle each new record of those streams at least once, give:
 
@@ -54,10 +62,16 @@ To limit the time of a batch, write --exec 'timeout --foreground -k 5 60 job'.
 With --json, CMD also gets trims and fences. Their only header has an empty
 name, so this skips them: jq -c 'select(.headers[0][0] != "")'
 
+With --deletions, a stream that is gone gets a line with the field "event", after
+its records. The event is "deleted", or "vanished" if the stream is missing after
+a restore or takeover, when your results may be the last copy of its records.
+
 Without --exec the records go to standard output, which with --positions must
 be a file or a terminal.`
 
-	isWorker := func() bool { return f.Changed("prefix") || f.Changed("positions") || f.Changed("exec") }
+	isWorker := func() bool {
+		return f.Changed("prefix") || f.Changed("positions") || f.Changed("exec") || f.Changed("deletions")
+	}
 	oneName, readOne := read.Args, read.RunE
 	read.Args = func(c *cobra.Command, given []string) error {
 		if !isWorker() {
@@ -83,6 +97,8 @@ func checkWorkerArgs(c *cobra.Command, given []string) error {
 		return errors.New("--exec needs --prefix P and --positions FILE, instead of a stream's name")
 	case c.Flags().Changed("exec") && strings.TrimSpace(c.Flag("exec").Value.String()) == "":
 		return errors.New("--exec is empty, and would discard every record: give a command")
+	case c.Flags().Changed("deletions") && !c.Flags().Changed("prefix"):
+		return errors.New("--deletions needs --prefix P and --positions FILE, instead of a stream's name")
 	case len(given) > 0:
 		return errors.New("give either a stream's name, or --prefix")
 	case !c.Flags().Changed("prefix"):
@@ -103,8 +119,21 @@ func (w *workerFlags) check(c *cmdio.Call) error {
 		return errors.New("--follow with --prefix needs --positions FILE, which keeps how far each stream has been read")
 	case c.Flags().Changed("limit") && w.exec == "":
 		return errors.New("--limit is for a single stream, or for the batches of --exec")
+	case w.deletions && (isExport || !*w.asJSON):
+		return errors.New("--deletions needs --positions FILE, which knows the streams, and --json, in which no record can pose as an event")
+	case !w.since.IsZero() && !w.until.IsZero() && !w.since.Before(*w.until):
+		return errors.New("--since is not before --until, so no record can match")
 	}
-	for _, flag := range []string{"from", "last", "since", "until"} {
+	for flag, at := range map[string]*time.Time{"since": w.since, "until": w.until} {
+		switch {
+		case !c.Flags().Changed(flag):
+		case w.positions != "":
+			return fmt.Errorf("--%s is for a single stream or an export: with --positions, the other records would never be delivered", flag)
+		case at.IsZero():
+			return fmt.Errorf("--%s is empty: give a time, or 10m for ten minutes ago", flag)
+		}
+	}
+	for _, flag := range []string{"from", "last"} {
 		if c.Flags().Changed(flag) {
 			return fmt.Errorf("--%s is for a single stream: --prefix reads each stream from its start, or from its saved position", flag)
 		}
@@ -124,7 +153,7 @@ func (s *streamCommand) work(ctx context.Context, c *cmdio.Call, w *workerFlags)
 	defer giveUp()
 	var outage, harm error
 	err = w.deliver(ctx, c, cl, client.Worker{
-		Basin: s.basin, Prefix: w.prefix, Positions: w.positions, Follow: *w.follow,
+		Basin: s.basin, Prefix: w.prefix, Positions: w.positions, Follow: *w.follow, Since: *w.since, Until: *w.until,
 		Report: func(n client.Notice) {
 			if n.Missed {
 				harm = errors.New("some records were gone before they were read, or may be lost: see above. All others are delivered")
@@ -178,6 +207,9 @@ func (w *workerFlags) deliver(ctx context.Context, c *cmdio.Call, cl *client.Cli
 		}
 		defer stop()
 		worker.Handle, worker.Flush, worker.Room = command.handle, command.flush, command.room
+		if w.deletions {
+			worker.HandleGone = command.handleGone
+		}
 		return cl.Work(ctx, worker)
 	}
 	records := newRecordWriter(ctx, c.OutOrStdout())
@@ -190,5 +222,23 @@ func (w *workerFlags) deliver(ctx context.Context, c *cmdio.Call, cl *client.Cli
 		return err
 	}
 	worker.Handle, worker.Flush = out.handle, out.flush
+	if w.deletions {
+		worker.HandleGone = out.handleGone
+	}
+	if w.positions == "" && !records.terminal {
+		worker.Handle = withProgress(c, out.handle)
+	}
 	return cl.Work(ctx, worker)
+}
+
+// withProgress has an export say how far it is.
+func withProgress(c *cmdio.Call, handle func(s2.StreamTail, []s2.SequencedRecord) error) func(s2.StreamTail, []s2.SequencedRecord) error {
+	exported, progress := 0, newProgress()
+	return func(stream s2.StreamTail, records []s2.SequencedRecord) error {
+		exported += len(records)
+		if progress.isDue() {
+			c.PrintErrln("so far: exported", human.Count(exported, "record"))
+		}
+		return handle(stream, records)
+	}
 }

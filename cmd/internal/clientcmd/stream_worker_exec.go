@@ -13,6 +13,7 @@ import (
 
 	"nova/internal/human"
 	"nova/internal/retry"
+	"nova/prod/client"
 	"nova/prod/s2"
 )
 
@@ -81,6 +82,13 @@ func (w *workerCommand) handle(stream s2.StreamTail, records []s2.SequencedRecor
 			w.summary.add(stream.Name, records[i].SeqNum, isCommand)
 		}
 	}
+	return nil
+}
+
+func (w *workerCommand) handleGone(gone client.Gone) error {
+	w.batch = append(w.batch, eventLine(gone)...)
+	w.records++
+	w.summary.events++
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"nova/internal/human"
+	"nova/prod/client"
 	"nova/prod/s2"
 )
 
@@ -47,6 +48,16 @@ func jsonLines(stream s2.StreamTail, records []s2.SequencedRecord) iter.Seq[[]by
 			}
 		}
 	}
+}
+
+// eventLine is the JSON line of a stream that is gone.
+func eventLine(gone client.Gone) []byte {
+	line, _ := json.Marshal(struct { // Strings cannot fail.
+		Stream string           `json:"stream"`
+		ID     string           `json:"stream_id"`
+		Event  client.GoneCause `json:"event"`
+	}{gone.Stream, gone.ID, gone.Cause})
+	return append(line, '\n')
 }
 
 // workerOutput passes a worker's records to standard output.
@@ -89,6 +100,11 @@ func (o *workerOutput) handle(stream s2.StreamTail, records []s2.SequencedRecord
 	for record := range o.format(stream, records) {
 		o.out.add(record)
 	}
+	return incomplete(o.out.write())
+}
+
+func (o *workerOutput) handleGone(gone client.Gone) error {
+	o.out.add(eventLine(gone))
 	return incomplete(o.out.write())
 }
 

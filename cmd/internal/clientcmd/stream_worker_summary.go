@@ -14,6 +14,7 @@ const maxNamedStreams = 10
 type batchSummary struct {
 	streams    []streamSpan // in the order of the batch
 	hasCommand bool
+	events     int // of streams that are gone
 }
 
 type streamSpan struct {
@@ -44,11 +45,14 @@ func (b *batchSummary) String() string {
 	if others := len(b.streams) - len(spans); others > 0 {
 		spans = append(spans, "and records of "+human.Count(others, "more stream"))
 	}
+	if b.events > 0 {
+		spans = append(spans, human.Count(b.events, "event")+" of --deletions")
+	}
 	text := "The batch has " + strings.Join(spans, ", ")
 	if b.hasCommand {
 		text += "\nIt has a trim or fence, which the command may have to skip: its only header has an empty name"
 	}
-	if len(b.streams) > 1 || b.streams[0].first != b.streams[0].last {
+	if len(b.streams)+b.events > 1 || (len(b.streams) == 1 && b.streams[0].first != b.streams[0].last) {
 		text += "\n--limit N makes batches smaller, and --limit 1 finds a record that always fails"
 	}
 	return text
