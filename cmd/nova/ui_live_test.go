@@ -146,7 +146,8 @@ func (s *site) deletesNoSuccessor() {
 	s.makeStream("reborn", "unseen")
 	s.eventuallySays(recordCells, "unseen")
 	s.enter("#delete .danger", "")
-	s.says(".notice", "was already deleted")
+	s.says(".notice", "was already deleted. This page knows no time")
+	s.shows(".notice code")
 	s.enter(".notice button", "")
 	s.prints("unseen\n", "stream read reborn --server "+s.server)
 }

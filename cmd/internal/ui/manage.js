@@ -44,6 +44,8 @@ byId("delete-stream").onclick = unlessDisabled(() => {
     // Any valid token learns this, also one that may not list basins.
     const about = await request("basins", { limit: 1 }, { headers: { ...asksUndo, "Nova-Cluster": "?" } })
       .catch(error => { if (error.status === 403) return error; throw error; });
+    // Somebody else may have deleted the stream since the dialog opened. Then about's time is too late for an undo.
+    const found = await lookUp(at, closed), existed = id !== null && found.id === id && !found.refusal?.missing;
     closed.throwIfAborted();
     let notice;
     try {
@@ -52,7 +54,8 @@ byId("delete-stream").onclick = unlessDisabled(() => {
     } catch (error) {
       // A browser may repeat a request whose connection has broken, and the repetition then finds no stream.
       if (!error.undecided && !error.missing) throw error;
-      notice = undoNotice(at, error.missing ? " was already deleted, perhaps by this request." : ` may have been deleted: ${error.message}.`, about.headers, about.headers);
+      const outcome = error.missing ? ` was already deleted${existed ? ", perhaps by this request" : ""}.` : ` may have been deleted: ${error.message}.`;
+      notice = undoNotice(at, outcome, about.headers, existed ? about.headers : new Headers());
     }
     if (!closed.aborted) byId("delete").close();
     byId("notices").append(notice);
@@ -63,7 +66,7 @@ byId("delete-stream").onclick = unlessDisabled(() => {
 });
 
 // undoNotice says how to bring a stream back. It stays until the user dismisses it, because the time in its command
-// cannot be looked up later. about has the header Nova-Cluster, and last has Nova-Undo from just before the deletion.
+// cannot be looked up later. about has the header Nova-Cluster, and last may have Nova-Undo from just before the deletion.
 function undoNotice(at, outcome, about, last) {
   const notice = element("div", { className: "notice", tabIndex: -1, role: "group", ariaLabel: "How to undo the deletion" });
   const dismiss = element("button", { onclick() { notice.remove(); focusPlace(); } }, "Dismiss");
@@ -71,7 +74,7 @@ function undoNotice(at, outcome, about, last) {
   const text = element("p", {}, visible(keyName(at)), outcome);
   notice.append(text, dismiss);
   if (!undoWindow) {
-    text.append(" The server has not said how to undo this: see nova stream recover --help.");
+    text.append(" This page knows no time from which to recover it: see nova stream recover --help.");
     return notice;
   }
   const cluster = clusterOf(about), flags = new URLSearchParams(cluster.get("flags") ?? "");
