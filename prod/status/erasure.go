@@ -17,8 +17,9 @@ import (
 // outlook is what deletion depends on, with the holds by name.
 type outlook struct {
 	erasure.Outlook
-	dials core.Dials // of the auditors
-	holds []restore.Held
+	dials  core.Dials // of the auditors
+	holds  []restore.Held
+	pauses []auditor.Pause // of all duties, also those that only some bytes need
 }
 
 // with returns the outlook for bytes that need some duties.
@@ -65,8 +66,8 @@ func (o *Overview) readOutlook(ctx context.Context) (*outlook, error) {
 	if len(auditors) == 0 {
 		all.Stalls = append(all.Stalls, "no auditor runs, so nothing is deleted")
 	}
-	pauses, err := auditor.Pauses(ctx, o.Metadata)
-	return all.with(pauses, keys.Teardown.String(), keys.Denorm.String(), keys.TrimCheck.String(), keys.Reap.String()), err
+	all.pauses, err = auditor.Pauses(ctx, o.Metadata)
+	return all.with(all.pauses, keys.Teardown.String(), keys.Denorm.String(), keys.TrimCheck.String(), keys.Reap.String()), err
 }
 
 func (o *Overview) tellDelays(e *Explanation, all *outlook, gone erasure.Estimate) {
@@ -130,6 +131,9 @@ func (o *Overview) tellRemains(ctx context.Context, e *Explanation, dead deadRec
 		due := dead.refsUntil
 		if rewritten != 0 { // The duty that drops the refs waits for the rewrite, and sleeps meanwhile.
 			due = max(due, rewritten+max(o.Dials.GateRetry, plan.BetweenRounds(&o.Dials)))
+		}
+		if dead.dropsRefs == keys.Retention { // If live records share the object, the duty gc replaces it.
+			due = f.begins(keys.GC, due)
 		}
 		f.losesRef(f.finishes(dead.dropsRefs, due))
 	}
@@ -202,12 +206,19 @@ func (o *Overview) remainsInObjects(ctx context.Context, f *forecast, isIn func(
 	return err
 }
 
-// nextTrim returns the date of the marker that drops the refs of a stream's trimmed records.
+// nextTrim returns the date of the marker that drops the refs of a stream's trimmed records. That is the oldest ripe
+// one, if the duty has left any.
 func (o *Overview) nextTrim(ctx context.Context, stream uint64) (core.Ms, error) {
-	now, bucket := cluster.WallClock(), o.Dials.TrimBucket
-	_, isDue, err := o.value(ctx, plan.ArmTrim(&o.Dials, stream, now-bucket).Version.Key)
-	if isDue {
-		return now / bucket * bucket, err
-	}
-	return (now/bucket + 1) * bucket, err
+	now, bucket, of := cluster.WallClock(), o.Dials.TrimBucket, keys.TrimOf(stream)
+	at := (now/bucket + 1) * bucket
+	from, end := keys.RipeMarkersRange(keys.Retention, keys.ShardOfStream(of, o.Dials.Shards), now)
+	_, err := o.Rows(ctx, 0, from, end, func(r core.Row) error {
+		due, err := keys.ParseDue(r.Key)
+		if err != nil || due.Stream != of {
+			return nil
+		}
+		at = due.At
+		return errEnough
+	})
+	return at, unlessEnough(err)
 }

@@ -61,17 +61,21 @@ func (f *forecast) note(e erasure.Estimate) core.Ms {
 	return e.At
 }
 
+// begins returns the time from which a duty may do work that is due at a time. Only a pause makes that later.
+func (f *forecast) begins(duty keys.Queue, due core.Ms) core.Ms {
+	if own := f.with(f.pauses, duty.String()); own.PausedUntil > max(due, f.Now) {
+		return f.note(own.Begun())
+	}
+	return due
+}
+
 // finishes returns the time by which a duty has finished a step that deletes nothing.
 func (f *forecast) finishes(duty keys.Queue, due core.Ms) core.Ms {
-	switch at := due + f.allowance(); {
-	case f.PausedUntil > max(due, f.Now):
-		return f.note(f.Begun()) + f.allowance()
-	case at < f.Now:
+	at := f.begins(duty, due) + f.allowance()
+	if at < f.Now {
 		f.overdue(duty)
-		return f.Now
-	default:
-		return at
 	}
+	return max(at, f.Now)
 }
 
 // deletes notes and returns the time by which a duty has made a deletion, which also waits for the backups.

@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/core/plan"
 	"nova/core/serve"
 	"nova/internal/human"
 	"nova/internal/testkit/tier"
@@ -41,6 +42,8 @@ func TestTheTimeOfErasureOnlyMovesEarlier(t *testing.T) {
 		"restarted":                {settles: time.Minute, after: 2 * slotsSearched, restarts: true, within: soon},
 		"paused":                   {settles: time.Minute, pauses: true, within: soon},
 		"too many slots to search": {settles: time.Minute, before: 2 * slotsSearched, after: 3, within: ageCap + 10*time.Minute},
+		"slots become too many":    {settles: time.Minute, before: slotsSearched - 4, after: 8, within: ageCap + 10*time.Minute},
+		"others become too many":   {settles: ageCap + 40*time.Minute, before: slotsSearched - 4, after: 8, within: ageCap + 10*time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { c.run(t, core.Ms(ageCap.Milliseconds())) })
@@ -62,6 +65,33 @@ func TestNoErasureIsConfirmedWhileASlotMayLand(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A trimmed record keeps its ref until the duties retention and gc have run.
+func TestTheErasureOfATrimmedRecordNamesItsDelay(t *testing.T) {
+	for _, duty := range []keys.Queue{keys.Retention, keys.GC} {
+		synctest.Test(t, func(t *testing.T) {
+			const stream = 1
+			b := newBench(t)
+			o := b.open()
+			says := func(want string) {
+				t.Helper()
+				due, err := o.nextTrim(b.ctx, stream)
+				b.must(err)
+				var e Explanation
+				_, err = o.tellRemains(b.ctx, &e, deadRecords{refsUntil: due, dropsRefs: keys.Retention})
+				b.must(err)
+				if !strings.Contains(text(&e), want) {
+					t.Errorf("with the duty %s, want %q:\n%s", duty, want, text(&e))
+				}
+			}
+			b.put(plan.ArmTrim(&o.Dials, stream, cluster.WallClock()-4*o.Dials.TrimBucket))
+			says("the duty retention has not finished work that is due")
+			_, err := auditor.PauseDuties(b.ctx, b.cluster.Metadata, 3*time.Hour, "a test", duty)
+			b.must(err)
+			says("deletion is paused until")
+		})
+	}
 }
 
 func (c erasureCase) run(t *testing.T, ageCap core.Ms) {

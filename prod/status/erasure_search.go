@@ -21,13 +21,16 @@ type slotSearch struct {
 	chain     *chain
 	arrivedBy core.Ms // a slot with a later record does not have the dead ones, and neither does one after it
 
+	growing    bool   // more slots may yet be old enough, and so too many to read: until that is known, they all count
 	exact      bool   // it has read every slot that is old enough
 	end        uint64 // if so, the slot after the last one that may have the records
 	unreadable bool   // a store has failed, so it reads no more
 }
 
-func newSlotSearch(ctx context.Context, o *Overview, id chainID, c *chain, dead deadRecords) *slotSearch {
+func newSlotSearch(ctx context.Context, o *Overview, id chainID, c *chain, dead deadRecords, now core.Ms) *slotSearch {
 	s := &slotSearch{Overview: o, id: id, chain: c, arrivedBy: dead.writtenBy + o.Dials.RequestLife}
+	landedBy := s.arrivedBy + min(absorbedWithin, o.Dials.RequestLife) // The local dials erase in less than a minute.
+	s.growing = c.head.State == format.ChainOpen && now < landedBy
 	first := c.trim.Trimmed
 	if s.mayHaveFrom(ctx, first+slotsSearched) {
 		return s
@@ -50,6 +53,9 @@ func (s *slotSearch) shard() int { return keys.ShardOfChain(s.id.star, s.id.epoc
 
 // mayHaveFrom reports whether a slot, or any later one, may have the records.
 func (s *slotSearch) mayHaveFrom(ctx context.Context, first uint64) bool {
+	if s.growing {
+		return true
+	}
 	if s.exact {
 		return first < s.end
 	}

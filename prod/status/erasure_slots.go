@@ -29,7 +29,7 @@ func (o *Overview) remainsInSlots(ctx context.Context, f *forecast, dead deadRec
 			f.deletes(keys.Settle, c.head.SweptAt+o.Dials.InProduction().KeepDropped)
 			f.delay("star %s has left slots behind the end of a chain, which stay longer: see %s", id.star, o.Spell.Command("nova lost ls --dropped"))
 		}
-		s := newSlotSearch(ctx, o, id, c, dead)
+		s := newSlotSearch(ctx, o, id, c, dead, f.Now)
 		if !s.mayHaveFrom(ctx, c.trim.Trimmed) {
 			continue
 		}
@@ -85,8 +85,7 @@ func (s *slotSearch) forecast(ctx context.Context, f *forecast, failed *failures
 func (s *slotSearch) rewrittenBy(ctx context.Context, f *forecast, failed *failures) (core.Ms, error) {
 	var ready core.Ms
 	absorbedBy := s.arrivedBy + absorbedWithin
-	moreMayCount := !s.exact && s.chain.head.State == format.ChainOpen && f.Now < absorbedBy
-	if moreMayCount || s.mayHaveFrom(ctx, s.chain.head.Checkpoint) {
+	if s.mayHaveFrom(ctx, s.chain.head.Checkpoint) {
 		ready = max(absorbedBy, f.Now) + f.dials.AgeCap[s.chain.consts.Class]
 	}
 	from, end := keys.ChainBatchesRange(s.shard(), s.id.star, s.id.epoch)
