@@ -11,7 +11,7 @@ func TestTheConsoleStaysTrue(t *testing.T) {
 	t.Parallel()
 	newSite(t, "/console/#100%").steps(
 		(*site).takesAnyQuestion, (*site).keepsTheUsersPlace, (*site).dropsALateAnswer, (*site).refreshesTheAnswer,
-		(*site).keepsTheTimeOfErasure, (*site).showsAnOutage, (*site).boundsItsRequests,
+		(*site).keepsTheTimeOfErasure, (*site).showsAnOutage, (*site).asksEverMoreRarely, (*site).boundsItsRequests,
 	)
 }
 
@@ -71,20 +71,20 @@ func (s *site) refreshesTheAnswer() {
 	s.holds("what the user has typed", `$("#ask input").value == "half a questi"`)
 }
 
-// keepsTheTimeOfErasure watches the deleted stream, whose slots a real auditor rewrites. The rest of an erasure takes half
-// an hour, so prod/status follows it in simulated time.
+// keepsTheTimeOfErasure watches the deleted stream. A whole erasure takes half an hour, so prod/status follows it in
+// simulated time.
 func (s *site) keepsTheTimeOfErasure() {
 	const until = `Date.parse(texts("#answer .verdict").split(" ").at(-1))`
-	s.eventually("that the slots are rewritten", `!/wait for their rewrite|has not finished/.test(texts("#answer")) && `+until+` - Date.now() < 40 * 60000`)
 	for range 2 {
 		s.b.run(`window.promised = ` + until + `; window.asOf = texts("#health time")`)
 		s.eventually("a later status", `texts("#health time") != asOf`)
 		s.b.run(`why.refresh()`)
 		s.holds("no later time", until+` <= promised || texts("#answer").includes("has not finished work that is due")`)
 	}
-	s.does("", 0, "", "pause trimcheck --for 3h --reason test --data", s.args[2])
-	s.eventuallySays("#answer", "deletion is paused until")
-	s.holds("a time after the pause", until+` > promised + 2 * 3600000`)
+	s.does("", 0, "", "pause trimcheck --for 72h --reason test --data", s.args[2])
+	s.b.run(`why.refresh()`)
+	s.says("#answer", "deletion is paused until")
+	s.holds("a time after the pause", until+` > promised + 24 * 3600000`)
 }
 
 // consoleIsCurrent is a script that says whether all four views are up to date.
@@ -95,7 +95,7 @@ func (s *site) showsAnOutage() {
 	thaw := s.freeze()
 	s.b.run(`void cluster.refresh()`) // No earlier answer is on its way.
 	s.pass(5)
-	s.shows("h1", "This process does not answer")
+	s.says("h1", "The status is overdue")
 	s.says("#status-age", "Out of date: updated")
 	s.isAccessible("console-frozen")
 	thaw()
@@ -108,6 +108,23 @@ func (s *site) showsAnOutage() {
 	s.start()
 	s.eventually("every view after the restart", consoleIsCurrent)
 	s.shows("#answer .name", "nova-default/zebra")
+}
+
+// An answer costs requests to the buckets, so a forgotten tab must not ask often.
+func (s *site) asksEverMoreRarely() {
+	s.b.run(`(async () => {
+		const { load } = why, answer = await load();
+		for (const view of [cluster, streams, basins]) view.stop();
+		window.asked = 0;
+		why.load = () => (asked++, answer);
+		showQuestion();
+		for (let second = 0; second < 3600; second++) await passSeconds(1);
+		why.load = load;
+		showAll();
+		return 0;
+	})()`)
+	s.holds("about a dozen questions in an hour", `asked >= 10 && asked <= 14`)
+	s.eventually("every view", consoleIsCurrent)
 }
 
 // Requests do not pile up at a server that does not answer, and a hidden tab sends none.

@@ -29,6 +29,7 @@ class NoAnswer extends Error {
 // replaces a newer one, and requests do not pile up at a slow server. A hidden tab begins no request.
 class View {
   #running = false;
+  #began = 0; // when it last began to run
   #request = null; // the AbortController of the open request
   #heard = 0; // when that request began, last delivered something, or ended
   #mayBeSilent = 0; // for how long it may be silent without being late
@@ -36,9 +37,10 @@ class View {
   #failures = 0; // in a row
 
   // age is the element that says how old the view is. load(signal) fetches, and show gets its result. fail gets an
-  // error instead. every is the pause between two loads, in milliseconds.
-  constructor({ age, load, show = () => {}, fail, every = 5000 }) {
-    Object.assign(this, { age, load, show, fail, every });
+  // error instead. every is the pause between two loads, in milliseconds. With slowsTo, the pause grows up to that:
+  // it is as long as the view has run.
+  constructor({ age, load, show = () => {}, fail, every = 5000, slowsTo = 0 }) {
+    Object.assign(this, { age, load, show, fail, every, slowsTo });
     setInterval(() => this.#tick(), 1000);
     document.addEventListener("visibilitychange", () => this.#tick());
   }
@@ -54,6 +56,7 @@ class View {
   async refresh() {
     this.#request?.abort();
     const { signal } = this.#request = new AbortController();
+    if (!this.#running) this.#began = Date.now();
     [this.#running, this.#heard, this.#mayBeSilent] = [true, Date.now(), 0];
     try {
       const result = await this.load(signal);
@@ -85,7 +88,8 @@ class View {
       this.#failures ||= 1;
       this.fail(new NoAnswer());
     }
-    const pause = this.#failures ? Math.min(this.every, 500 * 2 ** this.#failures) : this.every;
+    const usual = Math.max(this.every, Math.min(this.#heard - this.#began, this.slowsTo));
+    const pause = this.#failures ? Math.min(this.every, 500 * 2 ** this.#failures) : usual;
     if (since(this.#heard) >= (this.#request ? abandonAfter : pause)) this.refresh();
     this.#showAge();
   }

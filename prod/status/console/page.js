@@ -30,7 +30,9 @@ const cluster = new View({
   fail(problem) {
     if (problem instanceof Locked) return askForToken(problem.message);
     byId("health").className = "no-answer";
-    updateText(document.querySelector("#health h1").lastChild, "This process does not answer");
+    // A process that works may wait longer for its metastore than the page does.
+    updateText(document.querySelector("#health h1").lastChild, problem instanceof NoAnswer ?
+      "The status is overdue: this process, its metastore or a bucket is slow or stuck" : "This process does not answer");
     showState("silent");
   },
 });
@@ -49,10 +51,10 @@ function askForToken(why) {
 }
 
 // partView is the view of a part that fills one element. After a failure it keeps its last answer, if it has one.
-function partView(id, path, fields, every) {
+function partView(id, path, fields, pace) {
   return new View({
     age: byId(id + "-age"),
-    every,
+    ...pace,
     load: signal => fetchPart(path, fields(), signal),
     show({ content }) {
       update(byId(id), content);
@@ -66,8 +68,8 @@ function partView(id, path, fields, every) {
 
 const streams = partView("list", "streams", () => ({ begin: byId("begin").value }));
 const basins = partView("basins", "basins", () => ({}));
-// An answer costs requests to the buckets, and may scan whole queues, so this view waits longer.
-const why = partView("answer", "why", () => ({ what: question() }), 15_000);
+// An answer costs requests to the buckets, and may scan whole queues, so this view waits longer, and a forgotten tab seldom asks.
+const why = partView("answer", "why", () => ({ what: question() }), { every: 15_000, slowsTo: 600_000 });
 
 // question is what follows the # of the page's address. So an answer can be sent on.
 function question() {
