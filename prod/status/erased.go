@@ -59,7 +59,7 @@ func ExplainErasure(answer s2.Erasure, spell remedy.Speller) Explanation {
 		e.is("deleted: its bytes may remain")
 	default:
 		e.State = "no stream exists there, and no deletion is known"
-		e.tell(0, "this confirms no erasure: check the basin and the prefix, or give the --deleted-at that nova stream delete has printed")
+		e.tell(0, "this confirms no erasure: check the basin and the prefix, or run the command that the deletion has printed")
 		return e
 	}
 	e.tell(core.Ms(answer.DeletedAt), "it had been deleted by then, and no stream exists there now")

@@ -100,7 +100,7 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 		e.tell(0, "give a basin, basin/stream, basin/stream@number, the key of an object, a star, or a marker as %s prints it",
 			o.Spell.Command("nova parked ls"))
 		e.tell(0, "this confirms no erasure: the bytes of a deleted stream can outlast its entry in the audit logs. "+
-			"To prove one, give the --deleted-at that nova stream delete has printed")
+			"To prove one, run the command that its deletion has printed")
 		tellReach(&e, begins)
 		return e, nil
 	}

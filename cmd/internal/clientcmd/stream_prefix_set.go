@@ -39,7 +39,7 @@ func (s *streamCommand) setPrefix(ctx context.Context, c *cmdio.Call, prefix *cl
 	}
 	c.PrintErrf("This sets %s on %s.\n", settings, describeExtent(extent))
 	if flags.maxAge > 0 {
-		c.PrintErrln("Their older records are dropped within a minute. Setting the age back returns none: that takes nova stream recover.")
+		c.PrintErrln("Their older records are dropped within a minute. Setting the age back returns none: only a recovery does.")
 	}
 	if err := askForPrefix(c); err != nil {
 		return err

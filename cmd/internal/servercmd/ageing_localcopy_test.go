@@ -97,7 +97,8 @@ func TestReadersAndRewritesFetchNoSlotThatTheServerHasWritten(t *testing.T) {
 		s := newCopyingServer(t)
 		s.readAll()
 		time.Sleep(25 * time.Minute)
-		if spans, gets := s.countRows().spans, s.slotGets(); spans > 0 || gets > 0 {
+		const erasureLooks = 3 // Each reads the footer of the chain's first slot, from the bucket.
+		if spans, gets := s.countRows().spans, s.slotGets(); spans > 0 || gets > erasureLooks {
 			t.Errorf("%d rows wait for a rewrite, and slots were fetched %d times", spans, gets)
 		}
 		s.readAll()
