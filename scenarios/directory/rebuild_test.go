@@ -18,7 +18,9 @@ func TestAServerRebuildsAnObjectThatWasRemoved(t *testing.T) {
 	server := r.start(r.server("data", localDials))
 	// The trim-check's pause only keeps a slow test from coming too late for the slot. Any pause stops the scrub, so
 	// that of the GC leaves it to the trim-check to find the loss.
-	r.run(true, "", "pause", "trimcheck", "gc", "--for=1h", "--reason=test", "--data", r.path("data"))
+	for _, duty := range []string{"trimcheck", "gc"} {
+		r.run(true, "", "pause", duty, "--for=1h", "--reason=test", "--data", r.path("data"))
+	}
 	stream := r.client(server).Stream(client.DefaultBasin, "logs")
 	must(t, stream.Create(t.Context(), s2.StreamConfig{}))
 	var batch client.Batch
