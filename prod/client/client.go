@@ -116,7 +116,7 @@ func newTransport() *http.Transport {
 	p.SetHTTP1(true)
 	return &http.Transport{
 		Protocols: &p, DisableCompression: true, Proxy: http.ProxyFromEnvironment,
-		IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 64,
+		IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: prefixWidth,
 		DialContext: (&net.Dialer{Timeout: 2 * time.Second}).DialContext,
 	}
 }

@@ -117,7 +117,7 @@ func (p *Prefix) extent(ctx context.Context, op s2.Op) (Extent, error) {
 }
 
 // prefixWidth is how many requests a change of a Prefix has in flight. The servers log concurrent changes together.
-const prefixWidth = 64
+const prefixWidth = 256
 
 // concurrently calls do for each name, until one call fails.
 func concurrently(ctx context.Context, names []string, do func(ctx context.Context, name string) error) error {

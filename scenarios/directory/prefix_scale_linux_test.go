@@ -17,7 +17,7 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// createStreams creates streams of which every tenth has a record, with as many requests in flight as a deletion has.
+// createStreams creates streams of which every tenth has a record, with 64 requests in flight.
 func (e *erasing) createStreams(prefix string, n int) (creating time.Duration) {
 	each := func(step int, do func(*client.Stream) error) {
 		var calls errgroup.Group
