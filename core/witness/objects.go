@@ -69,7 +69,8 @@ func (s *objectSearch) search(t core.Turn, d *core.Dials, latest core.Ms) core.V
 				continue
 			}
 			l.watched, l.step = slices.Compact(slices.Sorted(slices.Values(l.watched))), objectsReadStreams
-			if s.await(s.candidate, both(s.awaited, l.watched)); len(s.awaited) > 0 {
+			s.await(s.candidate, both(s.awaited, l.watched))
+			if len(s.awaited) > 0 {
 				return core.Done
 			}
 		case objectsReadStreams:
