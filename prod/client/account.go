@@ -43,8 +43,7 @@ func (c *Client) Basins(ctx context.Context, prefix string) iter.Seq2[s2.BasinIn
 	return c.basins(ctx, prefix)
 }
 
-// BasinsWithUsage is Basins with the Usage of each basin whose metrics the token may see. Stars of
-// older releases send none.
+// BasinsWithUsage is Basins with the Usage of each basin whose metrics the token may see.
 func (c *Client) BasinsWithUsage(ctx context.Context, prefix string) iter.Seq2[s2.BasinInfo, error] {
 	return c.basins(ctx, prefix, "usage")
 }

@@ -19,7 +19,7 @@ type Cluster struct {
 	// Flags lead nova stream recover to the buckets. Only a token that may delete DefaultBasin learns them.
 	Flags url.Values
 	// Prefix is what the server puts before each name of a stream that this token sends. It is nil if the server
-	// is of release 0.8 or older, which also ignores s2.RecoveryHeader.
+	// does not say, and such a server also ignores s2.RecoveryHeader.
 	Prefix *string
 	// Room is how many more bytes the server's disk takes before appends are refused; nil: no limit is known.
 	Room *int64
@@ -50,7 +50,7 @@ func AsRecovery(key string) Option { return func(c *Client) { c.recovery = key }
 // Client.Cluster does not check.
 func InCluster(id string) Option { return func(c *Client) { c.cluster = id } }
 
-// Cluster asks a server which cluster it serves. The id is empty if the server is no Nova, or of release 0.7 or older.
+// Cluster asks a server which cluster it serves. The id is empty if the server is no Nova.
 func (c *Client) Cluster(ctx context.Context) (is Cluster, err error) {
 	r := &request{method: "GET", path: "/basins", query: url.Values{"limit": {"1"}}, repeatable: true, fields: []string{ClusterHeader, "?"}, want: success{field: "basins"}}
 	r.onHeader = func(h http.Header) {
