@@ -134,8 +134,8 @@ func concurrently(ctx context.Context, names []string, do func(ctx context.Conte
 }
 
 // Erasure asks whether deleted streams are erased. The query's DeletedAt is that of a Deletion, or a time by
-// Client.Clock after a stream's deletion. Without it the answer confirms only the deletions that the cluster's audit
-// logs still name. The token must be allowed to list the whole basin.
+// Client.Clock after a stream's deletion. Without it the answer is never s2.ErasureGone.
+// The token must be allowed to list the whole basin.
 func (c *Client) Erasure(ctx context.Context, q s2.ErasureQuery) (answer s2.Erasure, _ error) {
 	query := url.Values{"prefix": {q.Stream}, "erasure": {string(s2.ErasureOfStream)}, "deleted_at": {strconv.FormatInt(q.DeletedAt, 10)}}
 	if q.Stream == "" {

@@ -40,6 +40,9 @@ type Deletion struct {
 // ErrStreamsReappear is wrapped by the error of a Deletion during which some client keeps creating streams.
 var ErrStreamsReappear = errors.New("streams keep appearing")
 
+// ErrTokensReappear is wrapped by the error of a Deletion during which a token within the prefix was issued.
+var ErrTokensReappear = errors.New("new tokens lie within the prefix")
+
 const (
 	// mostPasses is how often a Deletion goes through the streams.
 	mostPasses = 3
@@ -53,6 +56,10 @@ func (p *Prefix) PlanDeletion(ctx context.Context) (*Deletion, error) {
 	if err != nil {
 		return nil, err
 	}
+	return p.findTokens(ctx, extent)
+}
+
+func (p *Prefix) findTokens(ctx context.Context, extent Extent) (*Deletion, error) {
 	d := &Deletion{Extent: extent, of: p}
 	for token, err := range p.c.Tokens(ctx, "") {
 		switch {
@@ -118,11 +125,23 @@ func (d *Deletion) Run(ctx context.Context, begin func(Clock)) error {
 			return err
 		}
 		if !found {
-			clock, err := d.of.c.Clock(ctx)
-			d.DeletedAt = clock.Now
-			return err
+			return d.finish(ctx)
 		}
 	}
+}
+
+// finish sets DeletedAt, unless a token has been issued since the plan. Nobody has agreed to revoke that one.
+func (d *Deletion) finish(ctx context.Context) error {
+	now, err := d.of.findTokens(ctx, d.Extent)
+	if err != nil {
+		return err
+	}
+	if len(now.Tokens) > int(d.NotRevoked.Load()) {
+		return fmt.Errorf("%w: stop what issues them, and repeat the deletion", ErrTokensReappear)
+	}
+	clock, err := d.of.c.Clock(ctx)
+	d.DeletedAt = clock.Now
+	return err
 }
 
 func (d *Deletion) revoke(ctx context.Context, id string) error {

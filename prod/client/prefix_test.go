@@ -21,7 +21,8 @@ type reappearing struct {
 	api     http.Handler
 	service *memory.Service
 	again   atomic.Int64
-	isOld   bool // it ignores the parameter require
+	isOld   bool   // it ignores the parameter require
+	tokens  string // the list of access tokens, in JSON
 }
 
 func (s *reappearing) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -30,6 +31,11 @@ func (s *reappearing) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.Header().Set(client.ClusterHeader, client.Cluster{ID: "one", Prefix: new("")}.Encode())
 	if s.isOld {
 		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "&require=delete-stream", "", 1)
+	}
+	if s.tokens != "" && r.URL.Path == "/v1/access-tokens" {
+		w.Header().Set("Content-Type", "application/json")
+		_, err := fmt.Fprintf(w, `{"access_tokens": [%s], "has_more": false}`, s.tokens)
+		return w.Result(), err
 	}
 	s.api.ServeHTTP(w, r)
 	var err error
@@ -72,6 +78,22 @@ func TestADeletionMakesAtMostThreePasses(t *testing.T) {
 			}
 			if fmt.Sprint(deletedAtUndo) != "[0]" {
 				t.Errorf("the undo is offered after %v deletions, want once before the first", deletedAtUndo)
+			}
+		})
+	}
+}
+
+func TestADeletionFailsIfATokenWasIssuedAfterItsPlan(t *testing.T) {
+	for prefix, want := range map[string]error{"users/42/": client.ErrTokensReappear, "users/43/": nil} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &reappearing{}
+			d, err := planDeletion(t, s)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.tokens = fmt.Sprintf(`{"id": "renewed", "scope": {"basins": {"exact": %q}, "streams": {"prefix": %q}}}`, basin, prefix)
+			if err := d.Run(t.Context(), nil); !errors.Is(err, want) || d.DeletedAt.IsZero() != (want != nil) {
+				t.Errorf("with a new token for %s: %v, at %v", prefix, err, d.DeletedAt)
 			}
 		})
 	}

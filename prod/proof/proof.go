@@ -59,7 +59,7 @@ func holdsOf(ctx context.Context, c *cluster.Metadata) (holds []s2.ErasureHold, 
 }
 
 // Ask answers a query. A stream passes from its name to its tombstone, and from there to an auditor's audit log, so
-// Ask reads them in that order.
+// Ask reads them in that order. The audit logs can lack the last deletion, so only the query's own time proves anything.
 func Ask(ctx context.Context, c *cluster.Metadata, q s2.ErasureQuery) (answer s2.Erasure, err error) {
 	answer.ErasureQuery = q
 	answer.ErasureTime, err = Time(ctx, c)
@@ -75,6 +75,10 @@ func Ask(ctx context.Context, c *cluster.Metadata, q s2.ErasureQuery) (answer s2
 		answer.State = s2.ErasureExists
 		return answer, err
 	}
+	if q.DeletedAt != 0 && q.DeletedAt >= answer.ErasedBefore { // Whoever polls need not search all teardowns.
+		answer.State = s2.ErasurePending
+		return answer, nil
+	}
 	inTombstone, hasTombstone, err := lastTombstone(ctx, c, q)
 	if err != nil {
 		return answer, err
@@ -82,14 +86,12 @@ func Ask(ctx context.Context, c *cluster.Metadata, q s2.ErasureQuery) (answer s2
 	inLog, err := lastLogged(ctx, c, q)
 	answer.DeletedAt = max(q.DeletedAt, int64(inTombstone), int64(inLog))
 	switch {
-	case hasTombstone:
+	case hasTombstone, answer.DeletedAt != 0 && answer.DeletedAt >= answer.ErasedBefore:
 		answer.State = s2.ErasurePending
-	case answer.DeletedAt == 0:
+	case q.DeletedAt == 0:
 		answer.State = s2.ErasureUnconfirmed
-	case answer.DeletedAt < answer.ErasedBefore:
-		answer.State = s2.ErasureGone
 	default:
-		answer.State = s2.ErasurePending
+		answer.State = s2.ErasureGone
 	}
 	return answer, err
 }

@@ -63,7 +63,7 @@ type ErasureQuery struct {
 	Prefix string `json:"prefix,omitempty"`
 	Stream string `json:"stream,omitempty"`
 	// DeletedAt is a time, in milliseconds by the servers' clocks, by which all those streams had been deleted. It is 0
-	// if none is known. In an Erasure it is raised to the last such deletion that the cluster still knows of.
+	// if none is known. In an Erasure it may be raised to a later such deletion that the cluster knows of.
 	DeletedAt int64 `json:"deleted_at_ms"`
 }
 
@@ -93,7 +93,7 @@ const (
 	ErasureGone        ErasureState = "gone"        // no stream exists, and the last deletion is before the erasure time
 	ErasurePending     ErasureState = "pending"     // no stream exists, but bytes may remain
 	ErasureExists      ErasureState = "exists"      // some streams are not deleted
-	ErasureUnconfirmed ErasureState = "unconfirmed" // no deletion is known, as after a typing error
+	ErasureUnconfirmed ErasureState = "unconfirmed" // the query has no time, and no deletion is known to be pending
 )
 
 // ErasureHold is something that may keep deleted bytes where Nova does not delete them.

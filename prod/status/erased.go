@@ -58,6 +58,12 @@ func ExplainErasure(answer s2.Erasure, spell remedy.Speller) Explanation {
 	case s2.ErasurePending:
 		e.is("deleted: its bytes may remain")
 	default:
+		if answer.DeletedAt != 0 {
+			e.State = "no stream exists there, but the time of the last deletion is not certain"
+			e.tell(core.Ms(answer.DeletedAt), "the last deletion there that an audit log names is erased, but the logs may lack a later one")
+			e.tell(0, "for a proof, run the command that the deletion has printed, or give --deleted-at with the present time and ask again later")
+			return e
+		}
 		e.State = "no stream exists there, and no deletion is known"
 		e.tell(0, "this confirms no erasure: check the basin and the prefix, or run the command that the deletion has printed")
 		return e
@@ -77,7 +83,8 @@ func ExplainErasure(answer s2.Erasure, spell remedy.Speller) Explanation {
 		e.tell(0, "the erasure time does not advance: %s", holdText(hold, spell))
 	}
 	if len(answer.HeldBy) == 0 {
-		e.tell(0, "ask again later: the erasure time passes a deletion once all slots and objects of that time are deleted")
+		e.tell(0, "ask again later: the erasure time passes a deletion once all slots and objects of that time are deleted. "+
+			"Parked work or a leaked object can hold that up, which %s reports", spell.Command("nova status"))
 	}
 	return e
 }

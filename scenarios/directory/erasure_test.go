@@ -232,7 +232,10 @@ func TestAUserIsErasedBesideItsProducerAndTheProofOutlastsARestore(t *testing.T)
 	}
 	ofPrefix := e.eraseBesideProducers(r.path("data"))
 	withoutTime := []string{"why", "--prefix", "users/42/", "--data", r.path("data")}
-	e.awaitGone(withoutTime)
+	if state := e.state(withoutTime); state != s2.ErasureUnconfirmed {
+		t.Errorf("the audit logs alone make an erased prefix %s", state)
+	}
+	e.as(e.admin, false, "To prove the erasure later", "stream", "delete", "--prefix", "users/42/", "--yes")
 	r.awaitStatus("data", "every stream that was deleted before")
 	if at := e.server.Metric("nova_erased_before_timestamp_seconds"); at == 0 || at > float64(time.Now().Unix()) {
 		t.Errorf("the metric of the erasure time is %v", at)
@@ -244,7 +247,7 @@ func TestAUserIsErasedBesideItsProducerAndTheProofOutlastsARestore(t *testing.T)
 	e.api = e.clientWith(e.admin)
 	for want, proofs := range map[s2.ErasureState][][]string{
 		s2.ErasureGone:        {ofPrefix, ofStream},
-		s2.ErasureUnconfirmed: {withoutTime, {"why", "--prefix", "usres/42/"}}, // The restore has emptied the audit logs.
+		s2.ErasureUnconfirmed: {withoutTime, {"why", "--prefix", "usres/42/"}},
 		s2.ErasureExists:      {withFlag(ofPrefix, "--prefix", "users/")},
 	} {
 		for _, proof := range proofs {

@@ -29,6 +29,7 @@ func (s *streamCommand) deletePrefix(ctx context.Context, c *cmdio.Call, prefix 
 		return err
 	}
 	if d.Streams == 0 && len(d.Tokens) == 0 {
+		s.hintProofOfEarlierRun(c, d.Extent)
 		return errNoMatch(d.Extent, "stream and no token")
 	}
 	showDeletion(c, d)
@@ -106,6 +107,20 @@ func (s *streamCommand) hintProofOfStream(c *cmdio.Call, stream string) {
 	clock, noClock := cl.Clock(c.Context())
 	if is, err := cl.Cluster(c.Context()); err == nil && noClock == nil && is.Prefix != nil {
 		s.hintProof(c, url.Values{}, *is.Prefix+stream, clock.Now)
+	}
+}
+
+// hintProofOfEarlierRun is for a run that was interrupted after its last deletion. It prints nothing unless the server
+// knows of a deletion there, because the command would also call a mistyped prefix gone.
+func (s *streamCommand) hintProofOfEarlierRun(c *cmdio.Call, e client.Extent) {
+	cl, err := s.Client(client.Patience(time.Second))
+	if err != nil {
+		return
+	}
+	clock, noClock := cl.Clock(c.Context())
+	answer, err := cl.Erasure(c.Context(), s2.ErasureQuery{Basin: e.Basin, Prefix: e.Prefix})
+	if err == nil && noClock == nil && answer.DeletedAt != 0 {
+		s.hintProof(c, url.Values{"prefix": {e.Prefix}}, "", clock.Now)
 	}
 }
 
