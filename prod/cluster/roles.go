@@ -190,20 +190,21 @@ func (c *Cluster) AuditorHost(id string, p AuditorParts, tally *Counters, log *s
 
 // ScrubHost makes the host of an auditor's scrub. It reads past every cache, and within the auditor's budgets.
 func (c *Cluster) ScrubHost(auditor *Host, log *slog.Logger) (*Host, error) {
-	return c.observerHost("scrub", asHelper, auditor, log)
+	return c.observerHost("scrub", asHelper, auditor, auditor.bytes, log)
 }
 
-// ErasureHost makes the host of an auditor's erasure watch, which reads as the scrub does.
+// ErasureHost makes the host of an auditor's erasure watch, which reads as the scrub does. It reads only one
+// footer of each chain, outside the budget of bytes: a small budget must be left to the rewrites.
 func (c *Cluster) ErasureHost(auditor *Host, log *slog.Logger) (*Host, error) {
-	return c.observerHost("erasure", asWitness, auditor, log)
+	return c.observerHost("erasure", asWitness, auditor, nil, log)
 }
 
-func (c *Cluster) observerHost(id string, r role, auditor *Host, log *slog.Logger) (*Host, error) {
+func (c *Cluster) observerHost(id string, r role, auditor *Host, bytes *driver.Budget, log *slog.Logger) (*Host, error) {
 	d, err := c.draft(c.Dials.SessionTTL, id, auditor.Counters, log)
 	if err != nil {
 		return nil, err
 	}
-	d.Stores, d.Bytes, d.Requests, d.ScanAt = c.UncachedStores(), auditor.bytes, auditor.requests, c.Checked.Rows
+	d.Stores, d.Bytes, d.Requests, d.ScanAt = c.UncachedStores(), bytes, auditor.requests, c.Checked.Rows
 	d.Widths.Gets, d.Widths.Scans, d.Widths.Reads, d.Unhedged = 1, 2, 4, true
 	return d.finish(r)
 }
