@@ -86,6 +86,7 @@ func TestSteadyLoadBoundsSpanRows(t *testing.T) {
 		for seed := range uint64(2) {
 			d := sim.DrawDials(sim.ReplayTape(nil))
 			d.AgeCap, d.SizeTrigger = core.SpecDials().AgeCap, 1<<20
+			d.GateRetry = core.SpecDials().GateRetry // The run ends before its slots can pay for a round.
 			d.OutputCap, d.OutputChunks, d.EntriesPerRow, d.ScanPage, d.PollEvery, d.Shards = 20_000, 200, 64, 16, 900, 2
 			d.StagedBytes, d.SpreadSlots, d.DenseStreams = c.stagedBytes, c.spreadSlots, int(seed%2)
 			load := steadyLoad{width: c.streams, bound: c.most}
