@@ -58,6 +58,7 @@ const (
 	termAwaitHandover
 	termCheckStores
 	termWriteRow
+	termConfirmAgain
 	termReadStamp
 	termReadRowAgain
 	termBeginLog
@@ -77,7 +78,7 @@ func (m *TakeTerm) Step(t core.Turn, e *core.Env) core.Verdict {
 			v = m.write(t, e, m.stores, key, m.row.Nonce, e.Dials.NotAfter(t.Now))
 		case termAwaitHandover: // With a margin for the rates and the resolution of clocks.
 			_, v = m.calls.One(t, func() core.Op { return core.Wait(t.Now + Handover(&e.Dials)*9/8 + 2) })
-		case termCheckStores:
+		case termCheckStores, termConfirmAgain:
 			v = m.check(t, e)
 			if v != core.Working && m.Finding != Sound {
 				return core.Done
@@ -123,6 +124,8 @@ func (m *TakeTerm) readRow(t core.Turn, e *core.Env) (termStep, core.Verdict) {
 		m.stores = slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.Stores.ByClass[:]...))))
 	}
 	switch {
+	case m.row.Current >= m.wanted && e.Dials.MustConfirm(m.confirmed, t.Now): // Slow stores would refuse the log object.
+		return termConfirmAgain, v
 	case m.row.Current >= m.wanted:
 		return termReadStamp, v
 	case m.row.Current < m.row.Proposed:
@@ -163,14 +166,18 @@ func (m *TakeTerm) writeRow(t core.Turn, e *core.Env) core.Verdict {
 	return v
 }
 
-// check compares the metastore with each store.
+// check compares the metastore with each store. Once the term is current, it only confirms, which takes one request.
 func (m *TakeTerm) check(t core.Turn, e *core.Env) core.Verdict {
 	if m.checks.Idle() {
 		m.passed.Make(len(m.stores))
 		m.listed.Make(len(m.stores))
 	}
 	if !m.checks.Run(t, len(m.stores), len(m.stores), func(i int, c *Check, t core.Turn) bool {
-		v := c.Step(t, e, m.stores[i], CheckLog)
+		depth := CheckLog
+		if m.step == termConfirmAgain {
+			depth, c.Term = CheckGeneration, max(c.Term, m.row.Current)
+		}
+		v := c.Step(t, e, m.stores[i], depth)
 		m.Finding = max(m.Finding, c.Finding)
 		m.confirmed = max(m.confirmed, c.Confirmed)
 		m.passed.Set(i, v == core.Done)
