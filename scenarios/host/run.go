@@ -283,15 +283,25 @@ func (r *run) untilEnded(ctx context.Context, n *node, p *process) (_ context.Co
 		}
 		runs := p.runs.Load()
 		if p.dead.Store(how == starKilled && !runs); runs {
-			end := r.net.add(&injection{fault: how, touched: n.name, seenBy: []*process{p}})
-			r.s.locked(func() { n.ends = append(n.ends, end) })
+			r.noteEnd(n, p, how)
 		}
 		if how == starKilled || how == auditorKilled {
 			stop(server.ErrKilled)
 		}
 		stop(nil)
+		if p.files != nil && how != starKilled { // A fault of the disk can still kill a server that is stopping.
+			if <-crashed; p.runs.Load() && p.files.inUse.Load() {
+				r.noteEnd(n, p, starKilled)
+			}
+		}
 	}()
 	return life, func() { stop(nil) }
+}
+
+// noteEnd records the fault that ends a process. It lasts until the node's next process serves.
+func (r *run) noteEnd(n *node, p *process, how fault) {
+	end := r.net.add(&injection{fault: how, touched: n.name, seenBy: []*process{p}})
+	r.s.locked(func() { n.ends = append(n.ends, end) })
 }
 
 // judged adds to the roles of a process the checks of its start and of its end. ctx lasts as long as processes are wanted.
