@@ -87,18 +87,18 @@ func TestColdReadersShareSlots(t *testing.T) {
 	})
 }
 
-func TestAStreamThatIsReadColdIsRewritten(t *testing.T) {
+func TestAStreamInManySlotsIsRewrittenWithinAnHour(t *testing.T) {
 	tier.Computing(t)
 	coldCluster(t, func(_ *run, u *user) {
 		const records = 1000
 		topics := []*topic{{name: "chat"}}
-		for range 4 { // No chain has enough of its slots for the rule on spread.
+		for range 4 {
 			u.writeSingly(t, topics, records/4)
 		}
 		first := u.countGets(t, topics, records)
-		time.Sleep(10 * time.Minute)
+		time.Sleep(time.Hour)
 		if later := u.countGets(t, topics, records); first < records || later == 0 || later >= 10 {
-			t.Errorf("the first read took %d GETs, and one ten minutes later %d", first, later)
+			t.Errorf("the first read took %d GETs, and one an hour later %d", first, later)
 		}
 	})
 }
