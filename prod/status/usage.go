@@ -325,7 +325,7 @@ func (u *Usage) lines(metastore string) []usageLine {
 		growth = "not known: no process has reported yet"
 		s3 = growth
 	case u.Growth > 0:
-		if growth = Bytes(u.Growth*3600).String() + " an hour"; u.FullIn > 0 {
+		if growth = Bytes(u.Growth*3600).String() + " an hour"; u.FullIn > 0 && u.space().Reaches(core.RewriteSooner) { // See problems.
 			growth += fmt.Sprintf("; at this rate too full for appends (%d%%) in %s", core.RefuseAppends, human.Rounded(u.FullIn))
 		}
 	}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -28,6 +29,18 @@ func TestUsageProblems(t *testing.T) {
 		u.addRows("spans", rowSum{1, float64(c.spans)})
 		if got := strings.Join(u.problems(&Config{}), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+// Below half of the quota, rewrites end the growth before it matters.
+func TestGrowthIsProjectedOnlyFromHalfOfTheQuota(t *testing.T) {
+	for inUse, projected := range map[int64]bool{400: false, 600: true} {
+		u := usageOf([]meta.Member{{InUse: inUse, Quota: 1000}}, []usage.Report{{Observed: minute, Growth: 1}}, 0)
+		u.Revisions = 1
+		lines := fmt.Sprint(u.lines(pebbleName))
+		if !strings.Contains(lines, "an hour") || strings.Contains(lines, "too full for appends") != projected {
+			t.Errorf("with %d of 1000 bytes in use, status says %s", inUse, lines)
 		}
 	}
 }
