@@ -326,6 +326,7 @@ func (a *attempt) restore(ctx context.Context, d start.Decision) error {
 
 func (a *attempt) upgrade(ctx context.Context, d start.Decision) error {
 	a.Unready("the server is upgrading the cluster's format")
+	defer a.Unready(errStarting.Error())
 	a.Log.Warn(string(d.Reason)+": upgrading it, after which earlier releases refuse it", "to", format.Newest().String())
 	return admin.Upgrade(ctx, a.Config, admin.UpgradeOptions{Offline: true, Report: func(step string) { a.Log.Info("upgrade: " + step) }})
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // stepsOfAnUpgrade is more requests than an upgrade sends.
-const stepsOfAnUpgrade = 160
+const stepsOfAnUpgrade = 200
 
 // deployUpgrade replaces a server of an earlier format, and kills its successor during the upgrade.
 func (d *deploys) deployUpgrade() {
