@@ -195,10 +195,11 @@ func (o *operation) retireBesideADeadStar() {
 	time.Sleep(time.Millisecond)
 	o.serving.end()
 	time.Sleep(2 * time.Duration(o.dials.SessionTTL) * time.Millisecond)
-	record := o.next - 1 - o.draw.Uint64N(3)
+	record, lacksProof := o.next-1-o.draw.Uint64N(3), false
 	if slot, chunk := o.find(keys.SlotsPrefix, record); o.draw.IntN(2) == 0 {
 		o.harm(home, slot, chunk.Off)
 	} else {
+		lacksProof = record == o.next-1
 		o.net.open(objectsLost, slot)
 		o.s.locked(func() { o.s.world.Bucket(home).Lose(slot) })
 	}
@@ -215,6 +216,9 @@ func (o *operation) retireBesideADeadStar() {
 		return errors.Join(err, fmt.Errorf("it gives %+v, and its dry run %+v", got, said))
 	})
 	o.startProcesses()
+	if lacksProof { // The second bucket must answer until the chain is cut, as docs/losses.md says.
+		o.add(1)
+	}
 	o.amidHavoc(func() { o.add(1) })
 	o.serving.end()
 	end := o.expect(func(b law.Breach) bool { return strings.HasPrefix(b.Key, second+":") }) // Nothing is deleted there.
