@@ -329,9 +329,10 @@ func (r *run) judged(ctx, life context.Context, n *node, p *process, roles serve
 		defer p.runs.Store(false)
 		release(err)
 		p.ended = cmp.Or(p.ended, err)
-		hinders := func(i *injection) bool { // A freeze can outlast the other faults.
+		hinders := func(i *injection) bool { // A freeze, or the failure of a disk's reads, can outlast the other faults.
 			frozen := i.fault == processFroze && i.seenBy[0] == p && i.lasts(stopping) && errors.Is(err, context.DeadlineExceeded)
-			return frozen || (i.isFailure() && (r.net.faulty.Load() || ctx.Err() == nil))
+			unreadable := i.fault == readFailed && i.lasts(stopping) && errors.Is(err, errProcessEnded)
+			return frozen || unreadable || (i.isFailure() && (r.net.faulty.Load() || ctx.Err() == nil))
 		}
 		if err != nil && !r.refusesMetastore(err) && !r.net.excuses(disorderlyEnd, since(stopping), hinders) {
 			r.s.blame(fmt.Sprintf("process %s did not end in good order: %v", n.name, err))
