@@ -174,6 +174,9 @@ func (l *Losses) Take(row core.Row) {
 		}
 	}
 	for _, entry := range ref.Entries {
+		if entry.LiveFrom >= entry.End() { // Its object is garbage, and may be gone.
+			continue
+		}
 		l.named[plan.ObjectOf("", id, &entry)] = true
 		if !entry.Lost && !l.settled[plan.ObjectOf("", id, &entry)] {
 			l.lacking[id] = func(basin string) string { return plan.ObjectOf(basin, id, &entry).Key() }
