@@ -205,6 +205,7 @@ func (s *modelSeed) loseUnlisted() {
 			s.history, s.rolledBack = append(s.history, new(*v)), true
 			s.ended[s.generation] = s.ended[s.generation] || v.listed < v.listedAsCurrent
 			v.timestamps = v.timestamps[:v.listed]
+			v.damage.isHarmless = false // The worker may have to read the stream again.
 			s.append(name)
 		}
 	}
