@@ -61,7 +61,7 @@ func ExplainErasure(answer s2.Erasure, spell remedy.Speller) Explanation {
 		if answer.DeletedAt != 0 {
 			e.State = "no stream exists there, but the time of the last deletion is not certain"
 			e.tell(core.Ms(answer.DeletedAt), "the last deletion there that an audit log names is erased, but the logs may lack a later one")
-			e.tell(0, "for a proof, run the command that the deletion has printed, or run nova why --deleted-at with the present time, and repeat that later")
+			e.tell(0, "for a proof, run the command that the deletion has printed, or give the present time as that of the deletion (nova why --deleted-at), and repeat that command later")
 			return e
 		}
 		e.State = "no stream exists there, and no deletion is known"
