@@ -44,8 +44,14 @@ func (s *site) keepsTheUsersPlace() {
 	s.runs("", "stream create zebra")
 	s.runs("", "stream create above")
 	s.eventually("the changes", `texts("#list").includes("above") && link.closest("tr").cells[1].textContent == "3"`)
-	s.holds("the same focus, selection and scroll position", `document.activeElement == link && scrollY > 0 &&
-		getSelection().toString() == "nova-default/orders" && Math.abs(link.getBoundingClientRect().top - linkTop) < 50`)
+	s.holds("the same focus", `document.activeElement == link`)
+	s.holds("the same selection", `getSelection().toString() == "nova-default/orders"`)
+	const linkStays = `scrollY > 0 && Math.abs(link.getBoundingClientRect().top - linkTop) < 2`
+	s.holds("the link at the same height", linkStays)
+
+	// The browser itself keeps only the top of the window in place, but a section between that and the link may grow.
+	s.b.run(`update($("#space"), ...$("#space").cloneNode(true).childNodes, Object.assign(document.createElement("pre"), {textContent: "a\nb\nc\nd"}))`)
+	s.holds("the link at the same height below a longer section", linkStays)
 }
 
 func (s *site) dropsALateAnswer() {

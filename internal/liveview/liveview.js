@@ -105,9 +105,14 @@ class View {
 // the scroll position stay where they are.
 function update(parent, ...children) {
   const focused = document.activeElement, wanted = new DocumentFragment();
+  const before = scrollY > 0 && focused !== document.body ? focused.getBoundingClientRect() : null;
   wanted.append(...children);
   updateChildren(parent, wanted);
   if (document.activeElement !== focused) focused.focus({ preventScroll: true }); // Its row has moved.
+  // The browser keeps only the top of the window in place, so a part that grows below that would move the focus.
+  if (before?.bottom > 0 && before.top < innerHeight && document.activeElement === focused) {
+    scrollBy(0, focused.getBoundingClientRect().top - before.top);
+  }
 }
 
 // identityOf says which old node a new one continues. A row goes by its name, so that the focused link still
