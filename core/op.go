@@ -82,9 +82,10 @@ type Piece struct {
 	Also     []Obj  // Range: replicas of From, to try in order if From is absent
 	Off, Len int64  // Blob, Range
 
-	// FooterOff and FooterLen say where the footer of From is, or are 0. They only help a host to share the
-	// fetch of a slot's small chunks, and transcripts omit them.
+	// FooterOff and FooterLen say where the footer of From is, and Stream whose chunk the piece is, or they are 0. They
+	// only help a host to share the fetch of a slot's small chunks, and transcripts omit them.
 	FooterOff, FooterLen int64
+	Stream               uint64
 }
 
 // Size is the number of bytes of the piece.

@@ -40,6 +40,9 @@ type rewriteBatch struct {
 	warm    warmSet
 	quiet   []uint64 // see quietStreams; none without a horizon, which bounds the bytes of all together; immutable
 
+	busy      []uint64 // see busyStreams; immutable
+	busyReach uint64   // replaces limits.reach for those
+
 	// Of all plans so far.
 	left     leftover
 	verdict  core.Verdict
@@ -113,7 +116,7 @@ func (b *rewriteBatch) Step(t core.Turn, e *core.Env, era *SettleRewrite, eras i
 			b.plan.putQuietFirst(b.quiet)
 			b.step = batchRewriteMembers
 		case batchRewriteMembers: // The slots are staged meanwhile.
-			rewritten := b.plan.rewrite(t.Branch(1), e, era, b.sharedLimits(eras), &b.warm)
+			rewritten := b.plan.rewrite(t.Branch(1), e, era, func(id uint64) windowLimits { return b.limitsOf(id, eras) }, &b.warm)
 			if staged := b.warm.Step(t.Branch(0), e); !rewritten || !staged {
 				return core.Working
 			}
@@ -139,10 +142,10 @@ func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrit
 	era.dense = era.dense || dense
 	byLinger := b.limits.sizeTrigger > 0
 	if len(all) > 1 && d.StagedBytes > 0 {
-		b.limits.reach = b.stagedSlots(d)
+		b.limits.reach, b.busyReach = b.stagedSlots(d)
 		b.quiet = b.quietStreams(d, all)
 	}
-	b.streams = slices.DeleteFunc(all, era.hasRewritten)
+	b.busy, b.streams = b.busyStreams(d), slices.DeleteFunc(all, era.hasRewritten)
 	t.Note(core.NoteMemberCovered, int64(len(all)-len(b.streams)))
 	switch {
 	case !byLinger:
@@ -165,9 +168,12 @@ func (b *rewriteBatch) extendReach(t core.Turn, e *core.Env, era *SettleRewrite)
 	return true
 }
 
-// sharedLimits returns the limits while several eras share the fetch cache. They always admit the batch.
-func (b *rewriteBatch) sharedLimits(eras int) windowLimits {
+// limitsOf returns the limits of a stream while several eras share the fetch cache. They always admit the batch.
+func (b *rewriteBatch) limitsOf(id uint64, eras int) windowLimits {
 	limits := b.limits
+	if b.isBusy(id) {
+		limits.sizeTrigger, limits.reach = 0, b.busyReach
+	}
 	if limits.reach > 0 {
 		first := b.marker.Slots[0].Slot
 		limits.reach = max(limits.reach/uint64(eras), b.marker.End()-first)
@@ -176,7 +182,12 @@ func (b *rewriteBatch) sharedLimits(eras int) windowLimits {
 	return limits
 }
 
-// keepTriggered leaves all streams to the age cap but those whose spread is checked in this batch, and those
+func (b *rewriteBatch) isBusy(id uint64) bool {
+	_, found := slices.BinarySearch(b.busy, id)
+	return found
+}
+
+// keepTriggered leaves all streams to the age cap but the busy ones, those whose spread is checked in this batch, and those
 // that have at least so many bytes in it.
 func (b *rewriteBatch) keepTriggered(d *core.Dials, leastBytes int64) {
 	bytes, checked := make([]int64, len(b.streams)), make([]bool, len(b.streams))
@@ -188,7 +199,7 @@ func (b *rewriteBatch) keepTriggered(d *core.Dials, leastBytes int64) {
 	}
 	var kept []streamRange
 	for i, s := range b.streams {
-		if checked[i] || bytes[i] >= leastBytes {
+		if checked[i] || bytes[i] >= leastBytes || b.isBusy(s.id) {
 			kept = append(kept, s)
 		}
 	}

@@ -131,21 +131,46 @@ func uniteRanges(ranges []streamRange) (streams []streamRange) {
 	return streams
 }
 
-// stagedSlots is how many slots like those of the batch fit into Dials.StagedBytes with their small ranges, and
-// at least the batch. Members that went further would evict the slots that the next members need, and fetch a
-// slot for every chunk.
-func (b *batchSlots) stagedSlots(d *core.Dials) uint64 {
-	var bytes int64
+// stagedSlots is how many slots like those of the batch fit into Dials.StagedBytes with their small ranges, and how
+// many into the room for busy streams. Each is at least the batch. Members that went further would evict the slots that the
+// next members need, and fetch a slot for every chunk.
+func (b *batchSlots) stagedSlots(d *core.Dials) (reach, busyReach uint64) {
+	var bytes, busy int64
 	for i := range b.marker.Slots {
-		window := b.marker.Slots[i].Footer
-		bytes += max(window.Off-plan.SmallRangeStart(d, b.footers.At(i).footer), 0) + window.Len + plan.StagedOverhead
+		window, footer := b.marker.Slots[i].Footer, b.footers.At(i).footer
+		bytes += max(window.Off-plan.SmallRangeStart(d, footer), 0) + window.Len + plan.StagedOverhead
+		busy += plan.BusySize(d, footer)
 	}
-	return max(b.marker.End()-b.marker.Slots[0].Slot, uint64(d.StagedBytes*int64(len(b.marker.Slots))/bytes))
+	fitting := func(room, bytes int64) uint64 {
+		return max(b.marker.End()-b.marker.Slots[0].Slot, uint64(room*int64(len(b.marker.Slots))/bytes))
+	}
+	reach = fitting(d.StagedBytes, plan.QuietSize(d, bytes, busy))
+	if busy == 0 || d.BusyBytes == 0 {
+		return reach, reach
+	}
+	return reach, min(reach, fitting(d.BusyBytes, busy))
 }
 
-// busyChunks is how many chunks of one batch make a stream busy. Its window may then have thousands, whose
+// busyStreams returns the ids of the streams that the slots call busy, ascending.
+func (b *batchSlots) busyStreams(d *core.Dials) (ids []uint64) {
+	for _, slot := range b.footers.All() {
+		if plan.BusySize(d, slot.footer) == 0 {
+			continue
+		}
+		start := plan.SmallRangeStart(d, slot.footer)
+		for i := range slot.footer.Busy() {
+			if c := slot.footer.Chunk(i); c.Off >= start {
+				ids = append(ids, c.Stream)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// manyChunks is from how many chunks in one batch a stream is not quiet. Its window may then have thousands, whose
 // plan takes megabytes.
-const busyChunks = 32
+const manyChunks = 32
 
 // quietStreams returns the ids of those of the batch's streams that have only a few small chunks, ascending.
 func (b *batchSlots) quietStreams(d *core.Dials, all []streamRange) (ids []uint64) {
@@ -154,11 +179,11 @@ func (b *batchSlots) quietStreams(d *core.Dials, all []streamRange) (ids []uint6
 		i, _ := slices.BinarySearchFunc(all, streamRange{id: c.Stream}, byStream)
 		chunks[i]++
 		if c.Len >= plan.LargeChunk(d) {
-			chunks[i] = busyChunks
+			chunks[i] = manyChunks
 		}
 	}
 	for i := range all {
-		if chunks[i] < busyChunks {
+		if chunks[i] < manyChunks {
 			ids = append(ids, all[i].id)
 		}
 	}

@@ -77,13 +77,13 @@ func (p *memberPlan) putQuietFirst(ids []uint64) {
 }
 
 // rewrite steps the quiet members and then the others, and reports whether all have ended.
-func (p *memberPlan) rewrite(t core.Turn, e *core.Env, era *SettleRewrite, limits windowLimits, warm *warmSet) bool {
+func (p *memberPlan) rewrite(t core.Turn, e *core.Env, era *SettleRewrite, limitsOf func(id uint64) windowLimits, warm *warmSet) bool {
 	step := func(i int, m *rewriteStream, t core.Turn) bool {
 		i += p.finished
 		stream := p.streams[p.members[i]]
 		job := streamJob{
 			star: era.chain.Star, epoch: era.chain.Epoch, lease: era.lease, stopAfter: era.stopAfter(e), skipUntil: era.leaseEnding(e),
-			id: stream.id, batchFirst: stream.first, batchEnd: stream.end, windowLimits: limits,
+			id: stream.id, batchFirst: stream.first, batchEnd: stream.end, windowLimits: limitsOf(stream.id),
 		}
 		end := p.ends.At(p.members[i])
 		end.verdict = m.Step(t, e, &job, warm)

@@ -126,6 +126,7 @@ func (m BatchMarker) Encode() string {
 	if counted {
 		w.size(m.Load.Rows)
 		w.size(m.Load.Staged)
+		w.size(m.Load.Busy)
 		w.size(m.Load.Streams)
 	}
 	w.uvarint(uint64(len(m.Slots)))
@@ -152,7 +153,7 @@ func DecodeBatchMarker(v string) (BatchMarker, error) {
 	r.flags(&m.Crossing, &m.Parked, &m.Spread, &counted)
 	m.Missing = r.ms()
 	if counted {
-		m.Load = BatchLoad{Rows: r.size(), Staged: r.size(), Streams: r.size()}
+		m.Load = BatchLoad{Rows: r.size(), Staged: r.size(), Busy: r.size(), Streams: r.size()}
 		r.check(m.Load.Rows > 0, "a load without rows")
 	}
 	if n := r.count(leastInventory); n > 0 {

@@ -34,7 +34,7 @@ func (k ObjectKind) String() string {
 //
 //	footer:  magic, number of chunks (4 each), one entry a chunk (72), links, commands, CRC-32C of what comes before (4)
 //	entry:   stream, first (8 each), count, CRC-32C (4 each), offset, length, oldest, newest, first and last timestamp (8 each)
-//	links:   only with linkedMagic: first slot that is not acknowledged (8), length of a log object's key (1), the key
+//	links:   only with linkedMagic: first slot that is not acknowledged (8), number of busy chunks (4), length of a log object's key (1), the key
 //	command: index of its chunk (4), 1 if it fences (1), first number to keep (8), length of the token (1), the token
 //	trailer: magic (4), version, kind, two zeros, footer offset, footer length (8 each), CRC-32C of the footer, CRC-32C of what comes before (4 each)
 const (
@@ -147,12 +147,12 @@ func (f Footer) Chunks() []Chunk {
 // EncodeFooter makes the footer of an object. The chunks must be in the order of
 // their bytes, and the commands in the order of the chunks. A token has at most 255 bytes.
 func EncodeFooter(chunks []Chunk, commands ...ChunkCommand) Footer {
-	return encodeFooter(chunks, Links{}, commands)
+	return encodeFooter(chunks, Links{}, 0, commands)
 }
 
-func encodeFooter(chunks []Chunk, links Links, commands []ChunkCommand) Footer {
+func encodeFooter(chunks []Chunk, links Links, busy int, commands []ChunkCommand) Footer {
 	magic, size := footerMagic, FooterSize(len(chunks))
-	if links != (Links{}) {
+	if links != (Links{}) || busy > 0 {
 		magic, size = linkedMagic, size+int64(linksSize+len(links.Log))
 	}
 	b := append(make([]byte, 0, size), magic...)
@@ -171,7 +171,7 @@ func encodeFooter(chunks []Chunk, links Links, commands []ChunkCommand) Footer {
 		b = put64(b, c.LastTimestamp)
 	}
 	if magic == linkedMagic {
-		b = links.appendTo(b)
+		b = links.appendTo(b, busy)
 	}
 	for _, c := range commands {
 		b = put32(b, uint32(c.Chunk))
@@ -207,8 +207,8 @@ func DecodeFooter(b string) (Footer, error) {
 		end = c.Off + c.Len
 	}
 	_, commands, linksFit := f.afterEntries()
-	if !linksFit {
-		return "", damaged("footer", "its links are cut short")
+	if !linksFit || f.Busy() > f.Len() {
+		return "", damaged("footer", "its links are cut short, or it has fewer chunks than are busy")
 	}
 	if _, sound := readCommands(commands, f.Len()); !sound {
 		return "", damaged("footer", "its commands are cut short, out of order, or of no chunk")
@@ -220,9 +220,9 @@ func hasFooterMagic(b string) bool {
 	return strings.HasPrefix(b, footerMagic) || strings.HasPrefix(b, linkedMagic)
 }
 
-// end is the offset after the last chunk's bytes.
-func (f Footer) end() int64 {
-	if n := f.Len(); n > 0 {
+// endOf is the offset after the bytes of the first n chunks.
+func (f Footer) endOf(n int) int64 {
+	if n > 0 {
 		c := f.Chunk(n - 1)
 		return c.Off + c.Len
 	}
@@ -295,7 +295,7 @@ func ParseTail(tail string, objectSize int64) (Tail, error) {
 	if crcString(string(f)) != t.CRC {
 		return Tail{}, damaged("footer", "its checksum is not the one that the trailer names")
 	}
-	if f.end() > t.Window.Off {
+	if f.endOf(f.Len()) > t.Window.Off {
 		return Tail{}, damaged("footer", "the last chunk overlaps it")
 	}
 	t.Footer, t.Whole = f, true

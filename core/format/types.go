@@ -312,6 +312,7 @@ type BatchMarker struct {
 type BatchLoad struct {
 	Rows    int64 // span rows; at least one for each stream
 	Staged  int64 // bytes that its slots take in an auditor's cache
+	Busy    int64 // the part of those that chunks of busy streams take; see Footer.Busy
 	Streams int64 // that the star had in memory; 0: unknown
 }
 

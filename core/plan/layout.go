@@ -145,7 +145,7 @@ func stretch(to core.Store, s *Source, replica int, c *format.Chunk) Stretch {
 	return Stretch{
 		Piece: core.Piece{
 			Kind: core.Range, CRC: c.CRC, From: from, Also: others, Off: c.Off, Len: c.Len,
-			FooterOff: s.Footer.Off, FooterLen: s.Footer.Len,
+			FooterOff: s.Footer.Off, FooterLen: s.Footer.Len, Stream: c.Stream,
 		},
 		Copyable: from.Store == to,
 	}

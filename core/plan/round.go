@@ -76,7 +76,7 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 		}
 	}
 	load := cmp.Or(b.Load, most)
-	l.chunks, l.rows, l.staged = l.chunks+most.Rows, l.rows+load.Rows, l.staged+load.Staged
+	l.chunks, l.rows, l.staged = l.chunks+most.Rows, l.rows+load.Rows, l.staged+QuietSize(d, load.Staged, load.Busy)
 	l.streams = max(l.streams, cmp.Or(load.Streams, math.MaxInt64))
 }
 

@@ -31,3 +31,19 @@ func StagedSize(d *core.Dials, footer format.Footer, window format.FooterWindow)
 	}
 	return window.Off - start + window.Len + StagedOverhead
 }
+
+// BusySize is the part of StagedSize that the chunks of busy streams take.
+func BusySize(d *core.Dials, footer format.Footer) int64 {
+	if footer.Len() < 2 || footer.Busy() == 0 {
+		return 0
+	}
+	return max(footer.BusyEnd()-SmallRangeStart(d, footer), 0)
+}
+
+// QuietSize is what counts towards Dials.StagedBytes of some staged bytes, of which a part is of busy streams.
+func QuietSize(d *core.Dials, staged, busy int64) int64 {
+	if d.BusyBytes == 0 {
+		return staged
+	}
+	return staged - busy
+}

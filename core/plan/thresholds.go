@@ -49,6 +49,10 @@ func IdlePeriod(d *core.Dials) core.Ms { return d.RetentionWait(min(72*d.ReadGra
 // of such chunks would need more than 32 requests for an object of Dials.SizeTrigger.
 func SmallChunk(d *core.Dials) int64 { return d.SizeTrigger / 32 }
 
+// LeastOfBusy is how many bytes of small chunks a stream must get within a linger to be busy: 512 KiB. So much is worth
+// an object.
+func LeastOfBusy(d *core.Dials) int64 { return d.SizeTrigger / 16 }
+
 // LargeChunk is the length from which a rewrite reads a chunk by its range, together with the chunks that
 // touch it. Shorter ones share a fetch: see SmallRangeStart.
 func LargeChunk(d *core.Dials) int64 { return max(SmallChunk(d), 1<<10) }

@@ -36,6 +36,7 @@ type AppendChunk struct {
 	CRC    uint32 // CRC-32C of the bytes
 	Len    int64
 	Blob   uint64 // the host's handle
+	Busy   bool   `json:",omitzero"` // its stream is busy: see format.Footer.Busy. The host puts such chunks before those of quiet streams
 
 	Oldest, Newest core.Ms // record times of the first and the last record
 	Terms

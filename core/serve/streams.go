@@ -79,7 +79,7 @@ func (s *openStream) resume(before *openStream) {
 // chunk was refused.
 func (b *openStreams) newSlot(r Request, epoch, number uint64, links format.Links, limit core.Ms) pendingSlot {
 	s := pendingSlot{number: number, request: r, acks: make([]Ack, len(r.Chunks))}
-	size := int64(0)
+	size, busy := int64(0), 0
 	var ended []uint64 // sessions of which a chunk was refused, ascending
 	var commands []format.ChunkCommand
 	for i := range r.Chunks {
@@ -113,12 +113,15 @@ func (b *openStreams) newSlot(r Request, epoch, number uint64, links format.Link
 		size += c.Len
 		s.acks[i].First = chunk.First
 		s.chunks, s.blobs = append(s.chunks, chunk), append(s.blobs, c.Blob)
+		if c.Busy {
+			busy = len(s.chunks)
+		}
 	}
 	if len(s.chunks) > 0 {
 		s.streams = toldStreams(r.Chunks, s.acks)
 		slices.Sort(s.streams)
 		s.streams = slices.Compact(s.streams)
-		s.tail, s.window = format.EncodeSlotTail(size, s.chunks, links, commands...)
+		s.tail, s.window = format.EncodeSlotTail(size, s.chunks, links, busy, commands...)
 	}
 	return s
 }

@@ -69,7 +69,7 @@ func (c *AppendChunk) encode(w *wire.Writer) {
 	w.Uint(c.FirstTimestamp)
 	w.Uint(c.LastTimestamp)
 	w.Uint(c.Session)
-	w.Flag(c.Follows)
+	w.Byte(bits(c.Follows, c.Busy))
 	c.Condition.encode(w)
 	w.Uint(uint64(len(c.Orders)))
 	for _, o := range c.Orders {
@@ -82,14 +82,18 @@ func (c *AppendChunk) encode(w *wire.Writer) {
 	}
 }
 
-func (c *Condition) encode(w *wire.Writer) {
-	var has byte
-	for bit, set := range [...]bool{c.HasNext, c.HasToken, c.Epoch != 0} {
+// bits packs booleans, the first in the lowest bit.
+func bits(all ...bool) (packed byte) {
+	for bit, set := range all {
 		if set {
-			has |= 1 << bit
+			packed |= 1 << bit
 		}
 	}
-	w.Byte(has)
+	return packed
+}
+
+func (c *Condition) encode(w *wire.Writer) {
+	w.Byte(bits(c.HasNext, c.HasToken, c.Epoch != 0))
 	if c.HasNext {
 		w.Uint(c.Next)
 	}
@@ -149,7 +153,8 @@ func decodeChunk(p *wire.Reader) (c AppendChunk) {
 	c.FirstTimestamp = p.Uint()
 	c.LastTimestamp = p.Uint()
 	c.Session = p.Uint()
-	c.Follows = p.Flag()
+	is := p.Below(4)
+	c.Follows, c.Busy = is&1 != 0, is&2 != 0
 	has := p.Below(8)
 	if c.Condition.HasNext = has&1 != 0; c.Condition.HasNext {
 		c.Condition.Next = p.Uint()

@@ -17,7 +17,7 @@ spec:
       containers:
         - name: serve
           image: registry.example.com/nova:devel
-          args: [serve, --restore, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/tmp]
+          args: [serve, --restore, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/tmp, --staging-mib=2048]
           env:
             - {name: NOVA_TLS_CERT, value: /etc/nova-tls/tls.crt}
             - {name: NOVA_TLS_KEY, value: /etc/nova-tls/tls.key}

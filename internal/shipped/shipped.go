@@ -51,11 +51,22 @@ const (
 const (
 	SlotBytes    = 4 << 20   // of records that fill a slot
 	EtcdQuota    = 2 << 30   // etcd's own default
-	PebbleQuota  = 16 << 30  // as on PostgreSQL; a quarter of it bounds the rows that wait for a rewrite
+	PebbleQuota  = 32 << 30  // a quarter of it bounds the rows that wait for a rewrite
 	FetchCache   = 256 << 20 // an auditor's memory for the slots that rewrites read
 	StagingBytes = 2 << 30   // its file for those that do not fit there
+	// MostStagingBytes is how far that file follows the free space of a directory that was given to the process.
+	MostStagingBytes = 16 << 30
 )
 
-// StagedBytes returns Dials.StagedBytes for an auditor's fetch cache and staging file. The rest of
+// StagingRings divides a staging file between the chunks of quiet and of busy streams.
+func StagingRings(file int64) (quiet, busy int64) { return file - file/8, file / 8 }
+
+// StagedBytes returns Dials.StagedBytes and Dials.BusyBytes for an auditor's fetch cache and staging file. The rest of
 // each is for the slots that arrive while a chain is rewritten.
-func StagedBytes(cache, file int64) int64 { return max(cache/2, file/8*7) }
+func StagedBytes(cache, file int64) (staged, busy int64) {
+	quiet, busy := StagingRings(file / 8 * 7)
+	if quiet < cache/2 {
+		return cache / 2, 0
+	}
+	return quiet, busy
+}

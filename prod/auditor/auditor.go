@@ -27,6 +27,8 @@ type Config struct {
 	StagingFile  driver.StagingFile // unless nil, it is used in place of the temporary file
 	// PlannedStaging is the size of file for which rounds of rewrites are planned, if that is more than StagingBytes.
 	PlannedStaging int64
+	// BesideStars means that the process has stars, whose local copy is in the file.
+	BesideStars bool
 	// Bytes a second that transit the process, and requests a second to each
 	// store, at most; 0 is no bound (requests settle near what a store takes).
 	BytesPerSecond, RequestsPerSecond float64
@@ -82,11 +84,13 @@ func Start(c *cluster.Cluster, cfg Config) (*Auditor, error) {
 		return nil, fmt.Errorf("start auditor %s: %w", cfg.ID, err)
 	}
 	a.diary.Process = a.Host.Env.Process
-	a.Host.Env.Dials.StagedBytes = shipped.StagedBytes(cfg.Cache, 0)
+	dials := &a.Host.Env.Dials
+	dials.StagedBytes, dials.BusyBytes = shipped.StagedBytes(cfg.Cache, 0)
 	if staging != nil {
-		a.Host.Env.Dials.StagedBytes = shipped.StagedBytes(cfg.Cache, max(cfg.StagingBytes, cfg.PlannedStaging))
+		dials.StagedBytes, dials.BusyBytes = shipped.StagedBytes(cfg.Cache, max(cfg.StagingBytes, cfg.PlannedStaging))
+		dials.LocalCopy = cfg.BesideStars && c.Endpoint.About().Networked
 	}
-	planWithin(&a.Host.Env.Dials, cfg.BytesPerSecond)
+	planWithin(dials, cfg.BytesPerSecond)
 	c.Auditing.Begin(a.diary)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a.cancel = cancel
@@ -145,6 +149,7 @@ func planWithin(d *core.Dials, bytesPerSecond float64) {
 	bytes := bytesPerSecond * float64(d.OrphanGrace/4) / 1000
 	d.MemberWidth = max(1, int(min(bytes/float64(d.OutputCap), float64(d.MemberWidth))))
 	d.StagedBytes = int64(min(max(bytes, float64(d.SizeTrigger)), float64(d.StagedBytes)))
+	d.BusyBytes = min(d.BusyBytes, d.StagedBytes)
 }
 
 // Name is the name that the auditor was given.

@@ -136,7 +136,7 @@ func (a *bodyReader) openRange(p *core.Piece) {
 		return
 	}
 	for _, o := range places {
-		if b, ok := a.driver.options.Cache.read(o, p.Off, p.Len); ok && !p.NoCRC {
+		if b, ok := a.driver.options.Cache.read(o, p.Stream, p.Off, p.Len); ok && !p.NoCRC {
 			if checksum(b) == p.CRC {
 				a.reader, a.place, a.sum, a.sumKnown = bytes.NewReader(b), o, p.CRC, true
 				return

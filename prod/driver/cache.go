@@ -36,9 +36,9 @@ type Cache struct {
 
 // smallRange is the bytes of a slot from an offset to the end of its footer.
 type smallRange struct {
-	slot  core.Obj
-	start int64
-	bytes []byte
+	slot             core.Obj
+	start, footerOff int64
+	bytes            []byte
 }
 
 func (r smallRange) size() int64 { return int64(len(r.bytes)) + plan.StagedOverhead }
@@ -76,15 +76,15 @@ func (c *Cache) inMemory(o core.Obj, off, n int64) ([]byte, bool) {
 	return r.bytes[off-r.start:][:n], true
 }
 
-// read returns bytes of a slot, from memory or from the staging file.
-func (c *Cache) read(o core.Obj, off, n int64) ([]byte, bool) {
+// read returns bytes of a slot, from memory or from the staging file. For the stream, see Staging.read.
+func (c *Cache) read(o core.Obj, stream uint64, off, n int64) ([]byte, bool) {
 	if c == nil {
 		return nil, false
 	}
 	if b, ok := c.inMemory(o, off, n); ok {
 		return b, true
 	}
-	return c.staging.read(o, off, n)
+	return c.staging.read(o, stream, off, n)
 }
 
 // holds reports whether a Range piece can be read from the cache. It must have a checksum: otherwise damage

@@ -20,16 +20,16 @@ type rangeFetch struct {
 	failed  bool // once done is closed: another replica may have the slot
 }
 
-// stage begins to fetch a slot's small range, unless the cache has it. The result waits for that fetch, and
+// stage begins to fetch a slot's small range for the byte at an offset, unless the cache has it. The result waits for that fetch, and
 // reports false if the slot could not be read. A direct read then finds out why.
-func (d *Driver) stage(slot core.Obj, footer format.FooterWindow) (await func(context.Context) bool) {
+func (d *Driver) stage(slot core.Obj, footer format.FooterWindow, off int64) (await func(context.Context) bool) {
 	c, store := d.options.Cache, d.stores[slot.Store]
 	if c == nil || store == nil || d.options.Retired(slot.Store) || footer.Off <= 0 || footer.Len <= 0 || isSettled(slot) {
 		return func(context.Context) bool { return false }
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ranges[slot] != nil || c.staging.holds(slot, footer.Off, footer.Len) {
+	if c.ranges[slot] != nil || !c.staging.lacks(slot, off) {
 		return func(context.Context) bool { return true }
 	}
 	f := c.fetches[slot]
@@ -122,7 +122,7 @@ func (d *Driver) fetchFrom(f *rangeFetch, start int64, footer format.Footer) err
 			b = slices.Clone(b[start:])
 		}
 	}
-	kept = smallRange{f.slot, start, b}
+	kept = smallRange{f.slot, start, f.footer.Off, b}
 	return nil
 }
 

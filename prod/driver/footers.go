@@ -127,12 +127,12 @@ func (d *Driver) readRange(ctx context.Context, op *core.Op) core.Reply {
 	if op.Num == core.WithRecords && isSettled(op.Obj()) {
 		d.fetchSource(ctx, op.Obj(), op.Off+op.Len)
 	}
-	b, ok := c.read(op.Obj(), op.Off, op.Len)
+	b, ok := c.read(op.Obj(), unknownStream, op.Off, op.Len)
 	if !ok && op.Off+op.Len <= sizes.Limit[int64](smallSlot, 1<<10) && isSlot(op.Obj()) {
 		within, cancel := context.WithTimeout(ctx, d.readTimeout())
-		d.stage(op.Obj(), format.FooterWindow{Off: op.Off, Len: op.Len})(within)
+		d.stage(op.Obj(), format.FooterWindow{Off: op.Off, Len: op.Len}, op.Off)(within)
 		cancel()
-		b, ok = c.read(op.Obj(), op.Off, op.Len)
+		b, ok = c.read(op.Obj(), unknownStream, op.Off, op.Len)
 	}
 	if ok {
 		if footer, err := format.DecodeFooter(string(b)); err == nil {

@@ -2,6 +2,8 @@ package driver
 
 import (
 	"net"
+	"slices"
+	"time"
 
 	"nova/core"
 	"nova/core/format"
@@ -25,7 +27,8 @@ func (d *Driver) copyLocally(op *core.Op, body net.Buffers) {
 			return
 		}
 		if start := plan.SmallRangeStart(&d.options.Dials, tail.Footer); start < tail.Window.Off {
-			file.addSpare(smallRange{op.Obj(), start, bytesBetween(body, start, tail.Window.Off+tail.Window.Len)})
+			r := smallRange{op.Obj(), start, tail.Window.Off, bytesBetween(body, start, tail.Window.Off+tail.Window.Len)}
+			file.addSpare(r, 2*time.Duration(slices.Max(d.options.Dials.Linger[:]))*time.Millisecond)
 		}
 	})
 }
@@ -44,7 +47,7 @@ func bytesBetween(body net.Buffers, from, end int64) []byte {
 // readLocally returns the bytes of a fetch, if Options.LocalCopy has them intact.
 func (d *Driver) readLocally(op *core.Op) ([]byte, bool) {
 	file := d.options.LocalCopy()
-	b, ok := file.tryRead(op.Obj(), op.Off, op.Len)
+	b, ok := file.read(op.Obj(), unknownStream, op.Off, op.Len)
 	if ok && checksum(b) != op.CRC {
 		file.forget(op.Obj())
 		return nil, false

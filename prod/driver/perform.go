@@ -79,7 +79,7 @@ func (d *Driver) perform(ctx context.Context, op *core.Op) core.Reply {
 		}
 		return d.fetchToSink(ctx, op)
 	case core.KStage:
-		d.stage(op.Obj(), format.FooterWindow{Off: op.Off, Len: op.Len - op.Off - format.TrailerSize})
+		d.stage(op.Obj(), format.FooterWindow{Off: op.Off, Len: op.Len - op.Off - format.TrailerSize}, op.Off)
 		return core.Reply{}
 	}
 	d.log.warn("the driver does not know this kind of operation", op, core.Reply{Outcome: core.Refused}, nil)

@@ -104,7 +104,7 @@ func (d *Driver) prepare(ctx context.Context, op *core.Op) *preparedBody {
 func (d *Driver) awaitRanges(ctx context.Context, pieces []*core.Piece, replica int) (left []*core.Piece) {
 	fetched := make([]func(context.Context) bool, len(pieces))
 	for i, p := range pieces {
-		fetched[i] = d.stage(append([]core.Obj{p.From}, p.Also...)[replica], format.FooterWindow{Off: p.FooterOff, Len: p.FooterLen})
+		fetched[i] = d.stage(append([]core.Obj{p.From}, p.Also...)[replica], format.FooterWindow{Off: p.FooterOff, Len: p.FooterLen}, p.Off)
 	}
 	for i, p := range pieces {
 		if !fetched[i](ctx) && replica < len(p.Also) {

@@ -190,7 +190,7 @@ func (d *Driver) fetchBytes(ctx context.Context, store *boundedStore, op *core.O
 		return b, nil
 	}
 	o := op.Obj()
-	if b, ok := d.options.Cache.read(o, op.Off, op.Len); ok {
+	if b, ok := d.options.Cache.read(o, unknownStream, op.Off, op.Len); ok {
 		if checksum(b) == op.CRC {
 			return append([]byte(nil), b...), nil
 		}

@@ -168,7 +168,7 @@ func (p *Process) startStars() error {
 
 func (p *Process) startAuditors() error {
 	for _, cfg := range p.roles.Auditors {
-		cfg.Counters = p.Counters
+		cfg.Counters, cfg.BesideStars = p.Counters, len(p.roles.Stars) > 0
 		auditor, err := auditor.Start(p.cluster, cfg)
 		if err != nil {
 			return err

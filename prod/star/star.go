@@ -87,6 +87,7 @@ func Start(c *cluster.Cluster, cfg Config) (*Star, error) {
 	s.batch = ingest.NewBatcher(s.ctx, cfg.Batch, c.Now, s.recent, s.giveRequest)
 	s.batch.CountWaits(c.Memory.Meters.Of(budget.Slots))
 	s.batch.StoreLatency, s.batch.LargeChunk = c.Endpoint.UnloadedLatency, plan.LargeChunk(&c.Dials)
+	s.batch.Busy = ingest.BusyLimits{Period: time.Duration(c.Dials.Linger[core.Standard]) * time.Millisecond, Bytes: plan.LeastOfBusy(&c.Dials)}
 	s.batch.SlowDownWhile(func() bool { return c.Endpoint.Disk().IsTight() })
 	s.retryAfter = time.Duration(c.Dials.BackoffFirst) * time.Millisecond
 	var err error

@@ -2,13 +2,35 @@ package servercmd
 
 import (
 	"cmp"
+	"errors"
 	"io/fs"
 	"log/slog"
 	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"nova/prod/auditor"
 )
+
+func TestTheDefaultStagingFileFollowsTheDisk(t *testing.T) {
+	for _, c := range []struct {
+		flags            string
+		freeMiB, wantMiB int64
+	}{{"", 4000, 2048}, {"", 40_000, 10_000}, {"", 1 << 20, 16384}, {"--staging-mib=2048", 40_000, 2048}, {"--staging-mib=0", 40_000, 0}} {
+		var staging StagingFlags
+		var cfg auditor.Config
+		f := pflag.NewFlagSet("", pflag.ContinueOnError)
+		staging.Register(f, "")
+		if err := errors.Join(f.Parse(strings.Fields(c.flags)), staging.Apply(&cfg)); err != nil {
+			t.Fatal(err)
+		}
+		staging.followDisk(&cfg, func(string) (int64, error) { return c.freeMiB << 20, nil })
+		if cfg.StagingBytes != c.wantMiB<<20 {
+			t.Errorf("%+v: the file has %d MiB", c, cfg.StagingBytes>>20)
+		}
+	}
+}
 
 func TestTheStagingFileFitsTheFreeSpace(t *testing.T) {
 	for _, c := range []struct {

@@ -48,6 +48,8 @@ type Batcher struct {
 	StoreLatency func() time.Duration
 	// LargeChunk is plan.LargeChunk; 0 leaves a slot's streams in their order. Set it before the first use.
 	LargeChunk int64
+	// Busy says which streams are busy. Set it before the first use.
+	Busy BusyLimits
 
 	limits   BatchLimits
 	now      func() core.Ms
@@ -67,6 +69,7 @@ type Batcher struct {
 	batches  int       // of the ready lines
 	flights  []*flight // on their way, oldest first
 	pace     pace
+	busy     busyStreams
 	smallAt  time.Time     // when a small line last got a batch
 	requests tenant.Shares // sessions whose first batch is not answered
 	last     *flight       // the slot that was launched last
@@ -183,7 +186,8 @@ func (b *Batcher) fly(chunks []*chunk, before, f *flight) {
 	for _, c := range chunks {
 		c.write(b.blobs)
 	}
-	chunks = b.largeFirst(chunks)
+	b.markBusy(chunks)
+	chunks = b.quietLast(chunks)
 	for _, c := range chunks {
 		r.Chunks = append(r.Chunks, c.request)
 	}

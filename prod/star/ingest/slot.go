@@ -63,25 +63,41 @@ func (b *Batcher) fillSlot(limit int64) (chunks []*chunk) {
 	return chunks
 }
 
-// largeFirst moves the streams that have a large chunk before the others, whose chunks an auditor can then
-// fetch with one request: see plan.SmallRangeStart. A stream's chunks stay together, and in their order.
-func (b *Batcher) largeFirst(written []*chunk) []*chunk {
+// markBusy counts the chunks of a slot towards their streams, and marks those of busy streams.
+func (b *Batcher) markBusy(written []*chunk) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := time.Now()
+	for _, c := range written {
+		if r := &c.request; r.Len < b.LargeChunk {
+			r.Busy = b.busy.count(b.Busy, r.Stream, r.Len, now)
+		}
+	}
+}
+
+// quietLast puts the streams that have a large chunk first, and then the busy ones. An auditor can then fetch all
+// small chunks with one request (plan.SmallRangeStart), and keep the busy ones apart. A stream's chunks stay together, and in
+// their order.
+func (b *Batcher) quietLast(written []*chunk) []*chunk {
 	isLarge := func(c *chunk) bool { return c.request.Len >= b.LargeChunk }
-	if !slices.ContainsFunc(written, isLarge) {
+	if !slices.ContainsFunc(written, func(c *chunk) bool { return isLarge(c) || c.request.Busy }) {
 		return written
 	}
-	var large, small []*chunk
+	var large, busy, quiet []*chunk
 	for first, end := 0, 0; first < len(written); first = end {
 		for end < len(written) && written[end].line == written[first].line {
 			end++
 		}
-		if ofStream := written[first:end]; slices.ContainsFunc(ofStream, isLarge) {
+		switch ofStream := written[first:end]; {
+		case slices.ContainsFunc(ofStream, isLarge):
 			large = append(large, ofStream...)
-		} else {
-			small = append(small, ofStream...)
+		case ofStream[0].request.Busy:
+			busy = append(busy, ofStream...)
+		default:
+			quiet = append(quiet, ofStream...)
 		}
 	}
-	return append(large, small...)
+	return slices.Concat(large, busy, quiet)
 }
 
 // fitting counts the first batches that fit into so many bytes, up to most. An empty slot takes any batch.

@@ -163,6 +163,6 @@ func (s *datedSlot) redated(date core.Ms) world.Body {
 		size = max(size, chunks[i].Off+chunks[i].Len)
 	}
 	footer := checks.FooterOf(s.Object)
-	tail, _ := format.EncodeSlotTail(size, chunks, footer.Links(), footer.Commands()...)
+	tail, _ := format.EncodeSlotTail(size, chunks, footer.Links(), footer.Busy(), footer.Commands()...)
 	return world.Join(s.Body.Slice(0, size), world.Literal(tail))
 }

@@ -37,7 +37,7 @@ func (t *trial) addSlot(c *protocol.Chain, slot uint64, stores ...core.Store) {
 // addSlotAfter is addSlot for a star that has acknowledged the slots below a number.
 func (t *trial) addSlotAfter(c *protocol.Chain, slot, acked uint64, stores ...core.Store) {
 	chunk := format.Chunk{Stream: t.stream, First: slot, Count: 1, Len: 1, CRC: format.CRC([]byte("x"))}
-	tail, _ := format.EncodeSlotTail(1, []format.Chunk{chunk}, format.Links{Acked: acked})
+	tail, _ := format.EncodeSlotTail(1, []format.Chunk{chunk}, format.Links{Acked: acked}, 0)
 	for _, store := range stores {
 		t.world.PutObject(store, keys.Slot(c.Star, c.Epoch, slot), world.Literal("x"+tail), 0)
 	}

@@ -27,7 +27,7 @@ func (p *process) Step(t core.Turn) bool { return p.step(t, p.env) }
 
 func (p *process) NewMachine(proc *sim.Proc) core.Machine {
 	p.env = &proc.Env
-	p.env.Dials.StagedBytes = shipped.StagedBytes(0, p.cluster.Cache)
+	p.env.Dials.StagedBytes, p.env.Dials.BusyBytes = shipped.StagedBytes(0, p.cluster.Cache)
 	p.env.Stores.ByClass[core.Standard] = p.env.Stores.ByClass[core.Standard][:1]
 	return p
 }
