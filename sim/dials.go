@@ -95,7 +95,12 @@ func enableExtensions(choose chooser, d *core.Dials) {
 		d.StagedBytes = cmp.Or(d.StagedBytes, 20_000)
 		d.SpreadSlots = min(d.SpreadSlots, 24)
 	}
+	if hasBusyStreams(choose) && d.StagedBytes > 0 {
+		d.BusyBytes, d.LocalCopy = d.StagedBytes/4*int64(choose("BusyBytes", 3)), choose("LocalCopy", 2) == 0
+	}
 }
+
+func hasBusyStreams(choose chooser) bool { return choose("busy streams", 4) == 0 }
 
 // drawProductionDials gives one run in thirty the dials of nova serve, with the run's few shards. The
 // graces last for hours, and polls would fill them. So such a run ends with its faults, and is a test of stars.

@@ -143,7 +143,7 @@ func (f Footer) WithLost(d *DamagedRecords) Footer {
 	chunks := f.Chunks()
 	for i := range chunks {
 		if c := &chunks[i]; d.Covers(c.First, c.End()) {
-			c.Len, c.CRC = 0, lostCRC
+			c.Len, c.Saved, c.CRC = 0, 0, lostCRC
 		}
 	}
 	return EncodeFooter(chunks)

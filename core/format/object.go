@@ -33,7 +33,7 @@ func (k ObjectKind) String() string {
 // An object is its chunks, then a footer, then a trailer. Numbers are big-endian.
 //
 //	footer:  magic, number of chunks (4 each), one entry a chunk (72), links, commands, CRC-32C of what comes before (4)
-//	entry:   stream, first (8 each), count, CRC-32C (4 each), offset, length, oldest, newest, first and last timestamp (8 each)
+//	entry:   stream, first (8 each), count, CRC-32C (4 each), offset (8), saved bytes (3), length (5), oldest, newest, first and last timestamp (8 each)
 //	links:   only with linkedMagic: first slot that is not acknowledged (8), number of busy chunks (4), length of a log object's key (1), the key
 //	command: index of its chunk (4), 1 if it fences (1), first number to keep (8), length of the token (1), the token
 //	trailer: magic (4), version, kind, two zeros, footer offset, footer length (8 each), CRC-32C of the footer, CRC-32C of what comes before (4 each)
@@ -105,7 +105,7 @@ func (f Footer) Chunk(i int) Chunk {
 	entry := string(f[start : start+entrySize])
 	return Chunk{
 		Stream: get64(entry, 0), First: get64(entry, 8), Count: get32(entry, 16), CRC: get32(entry, 20),
-		Off: int64(get64(entry, 24)), Len: int64(get64(entry, 32)),
+		Off: int64(get64(entry, 24)), Len: int64(get64(entry, 32) & MaxChunkLen), Saved: int64(get64(entry, 32) >> chunkLenBits),
 		Oldest: core.Ms(get64(entry, 40)), Newest: core.Ms(get64(entry, 48)),
 		FirstTimestamp: get64(entry, 56), LastTimestamp: get64(entry, 64),
 	}
@@ -164,7 +164,7 @@ func encodeFooter(chunks []Chunk, links Links, busy int, commands []ChunkCommand
 		b = put32(b, c.Count)
 		b = put32(b, c.CRC)
 		b = put64(b, uint64(c.Off))
-		b = put64(b, uint64(c.Len))
+		b = put64(b, uint64(c.Saved<<chunkLenBits|c.Len))
 		b = put64(b, uint64(c.Oldest))
 		b = put64(b, uint64(c.Newest))
 		b = put64(b, c.FirstTimestamp)

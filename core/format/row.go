@@ -113,7 +113,35 @@ func (r Ref) Encode() string {
 			w.entry(&r.Entries[i])
 		}
 	}
+	if r.isCompressed() {
+		for saved := range r.savedOfParts {
+			w.size(*saved)
+		}
+	}
 	return w.end()
+}
+
+// savedOfParts yields the field Saved of each span or entry. These end the row, unless all are 0.
+func (r *Ref) savedOfParts(yield func(*int64) bool) {
+	for i := range r.Spans {
+		if !yield(&r.Spans[i].Chunk.Saved) {
+			return
+		}
+	}
+	for i := range r.Entries {
+		if !yield(&r.Entries[i].Saved) {
+			return
+		}
+	}
+}
+
+func (r *Ref) isCompressed() bool {
+	for saved := range r.savedOfParts {
+		if *saved != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // DecodeRef decodes a ref row. What it returns holds together: the row's parts
@@ -157,6 +185,12 @@ func DecodeRef(v string) (Ref, error) {
 		r.check(next == row.End && len(row.Entries) > 0, "entries that do not cover the row")
 	default:
 		r.fail("a row of no kind")
+	}
+	if r.rest != "" {
+		for saved := range row.savedOfParts {
+			*saved = r.size()
+		}
+		r.check(row.isCompressed(), "longer than its fields")
 	}
 	if err := r.finish(); err != nil {
 		return Ref{}, err

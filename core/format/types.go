@@ -18,6 +18,8 @@ type Chunk struct {
 	Count    uint32
 	CRC      uint32 // CRC-32C of the bytes
 	Off, Len int64
+	// Saved is by how many bytes compression has shortened the chunk, at most MaxSaved. Any but 0 needs format 4.
+	Saved int64 `json:",omitzero"`
 
 	// Record times, of the first record and of the last: when a star took them in. Retention
 	// goes by record times.
@@ -26,6 +28,17 @@ type Chunk struct {
 	// chosen them.
 	FirstTimestamp, LastTimestamp uint64
 }
+
+// A footer has 24 bits for Chunk.Saved, and 40 for Chunk.Len.
+const (
+	MaxSaved    = 1<<24 - 1
+	MaxChunkLen = 1<<chunkLenBits - 1
+
+	chunkLenBits = 40
+)
+
+// PlainLen is the length of the chunk before compression. Usage and tenants' limits count that.
+func (c *Chunk) PlainLen() int64 { return c.Len + c.Saved }
 
 // End is the sequence number after the chunk's last record.
 func (c *Chunk) End() uint64 { return c.First + uint64(c.Count) }
@@ -72,11 +85,15 @@ type Entry struct {
 	Class      core.Class
 	Footer     FooterWindow
 	Bytes      int64 // size of the object
+	Saved      int64 `json:",omitzero"` // the sum of its chunks' Saved
 	Lost       bool  // the object is gone for good: a read of these records returns an error that names them
 
 	Oldest, Newest                core.Ms
 	FirstTimestamp, LastTimestamp uint64
 }
+
+// PlainLen is the sum of Chunk.PlainLen in the entry's object.
+func (e *Entry) PlainLen() int64 { return e.Footer.Off + e.Saved }
 
 // End is the sequence number after the entry's last record.
 func (e *Entry) End() uint64 { return e.First + e.Count }
@@ -232,6 +249,7 @@ type Writer struct {
 	Epoch           uint64
 	End             uint64 // sequence number after the last absorbed record
 	AbsorbedBytes   int64  // bytes absorbed, ever
+	Saved           int64  `json:",omitzero"` // the sum of Chunk.Saved, ever
 	BytesAtCrossing int64  // AbsorbedBytes when the size trigger was last crossed
 
 	// Of the last absorbed record. They outlive the record: those of the next do not fall.

@@ -236,6 +236,9 @@ func (x Writer) Encode() string {
 	w.ms(x.Newest)
 	w.uvarint(x.Timestamp)
 	w.text(x.Token)
+	if x.Saved != 0 {
+		w.size(x.Saved)
+	}
 	return w.end()
 }
 
@@ -251,6 +254,10 @@ func DecodeWriter(v string) (Writer, error) {
 	x.Newest = r.ms()
 	x.Timestamp = r.uvarint()
 	x.Token = r.text()
+	if r.rest != "" {
+		x.Saved = r.size()
+		r.check(x.Saved != 0, "longer than its fields")
+	}
 	r.check(x.BytesAtCrossing <= x.AbsorbedBytes, "a size trigger crossed beyond the total")
 	if err := r.finish(); err != nil {
 		return Writer{}, err

@@ -315,6 +315,8 @@ func (j *Judge) entryBroken(s *stream, e *format.Entry, from uint64) string {
 		return "the object's footer lies elsewhere"
 	case o.size != e.Bytes:
 		return "the object has another size"
+	case savedBy(o.chunks) != e.Saved:
+		return "the object has another size before compression"
 	}
 	for i := o.searchRecord(s.id, from); from < e.End(); i++ {
 		var c format.Chunk
@@ -330,6 +332,13 @@ func (j *Judge) entryBroken(s *stream, e *format.Entry, from uint64) string {
 		from = c.End()
 	}
 	return ""
+}
+
+func savedBy(chunks []format.Chunk) (bytes int64) {
+	for i := range chunks {
+		bytes += chunks[i].Saved
+	}
+	return bytes
 }
 
 // judgeCover judges law 3 as far as that needs no knowledge of what was acknowledged:

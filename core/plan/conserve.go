@@ -109,7 +109,7 @@ func sourceChunks(o *Output, reads []SourceRead) (cs []format.Chunk) {
 // compareRecords compares chunks by their records, not by their offsets.
 func compareRecords(a, b format.Chunk) int {
 	return cmp.Or(
-		cmp.Compare(a.First, b.First), cmp.Compare(a.Count, b.Count), cmp.Compare(a.Len, b.Len),
+		cmp.Compare(a.First, b.First), cmp.Compare(a.Count, b.Count), cmp.Compare(a.Len, b.Len), cmp.Compare(a.Saved, b.Saved),
 		cmp.Compare(a.CRC, b.CRC), cmp.Compare(a.Oldest, b.Oldest), cmp.Compare(a.Newest, b.Newest),
 		cmp.Compare(a.FirstTimestamp, b.FirstTimestamp), cmp.Compare(a.LastTimestamp, b.LastTimestamp),
 	)

@@ -151,6 +151,7 @@ func (o *Output) Entry(d *DurableObject) format.Entry {
 	n := d.Footer.Len()
 	for i := range n {
 		c := d.Footer.Chunk(i)
+		e.Saved += c.Saved
 		if i == 0 || c.Oldest < e.Oldest {
 			e.Oldest = c.Oldest
 		}

@@ -14,6 +14,7 @@ type Extent struct {
 	At    []core.Obj // replicas: any of them has the bytes; immutable
 	Off   int64
 	Len   int64
+	Saved int64  `json:",omitzero"` // see format.Chunk
 	CRC   uint32 // CRC-32C of the bytes
 	// Timestamp is that of the first record. No other has an earlier one, whatever its bytes say.
 	Timestamp uint64
@@ -23,6 +24,9 @@ type Extent struct {
 
 // End is the sequence number after the extent's last.
 func (x *Extent) End() uint64 { return x.First + x.Count }
+
+// PlainLen is the length of the bytes once they are decompressed.
+func (x *Extent) PlainLen() int64 { return x.Len + x.Saved }
 
 // ReadPlan finds where the records of a stream lie. Records that are acknowledged and not
 // absorbed yet are not in the plan.
@@ -220,7 +224,7 @@ func (p *ReadPlan) addRows(e *core.Env, rows []core.Row, id, from, limit uint64)
 
 // extentOf is one chunk of the objects at a place.
 func extentOf(c *format.Chunk, at []core.Obj) Extent {
-	return Extent{First: c.First, Count: uint64(c.Count), At: at, Off: c.Off, Len: c.Len, CRC: c.CRC, Timestamp: c.FirstTimestamp, Lost: c.Lost(), Newest: c.Newest}
+	return Extent{First: c.First, Count: uint64(c.Count), At: at, Off: c.Off, Len: c.Len, Saved: c.Saved, CRC: c.CRC, Timestamp: c.FirstTimestamp, Lost: c.Lost(), Newest: c.Newest}
 }
 
 // readFooters reads the footers that have to say where chunks lie, and reports whether

@@ -35,6 +35,7 @@ type AppendChunk struct {
 	Count  uint32 // records, at least 1
 	CRC    uint32 // CRC-32C of the bytes
 	Len    int64
+	Saved  int64  `json:",omitzero"` // see format.Chunk
 	Blob   uint64 // the host's handle
 	Busy   bool   `json:",omitzero"` // its stream is busy: see format.Footer.Busy. The host puts such chunks before those of quiet streams
 

@@ -47,7 +47,7 @@ func (s *openStream) refuse(terms *Terms, epoch uint64) Ack {
 func (s *openStream) accept(c *AppendChunk, limit core.Ms) (format.Chunk, format.Command) {
 	oldest, newest := clamp(limit, s.newest, c.Oldest, c.Newest)
 	chunk := format.Chunk{
-		Stream: c.Stream, First: s.next, Count: c.Count, CRC: c.CRC, Len: c.Len, Oldest: oldest, Newest: newest,
+		Stream: c.Stream, First: s.next, Count: c.Count, CRC: c.CRC, Len: c.Len, Saved: c.Saved, Oldest: oldest, Newest: newest,
 		FirstTimestamp: max(c.FirstTimestamp, s.timestamp), LastTimestamp: max(c.LastTimestamp, c.FirstTimestamp, s.timestamp),
 	}
 	command := c.command(chunk.First)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/wire"
 )
 
@@ -69,7 +70,9 @@ func (c *AppendChunk) encode(w *wire.Writer) {
 	w.Uint(c.FirstTimestamp)
 	w.Uint(c.LastTimestamp)
 	w.Uint(c.Session)
-	w.Byte(bits(c.Follows, c.Busy))
+	if w.Byte(bits(c.Follows, c.Busy, c.Saved != 0)); c.Saved != 0 {
+		w.Uint(uint64(c.Saved))
+	}
 	c.Condition.encode(w)
 	w.Uint(uint64(len(c.Orders)))
 	for _, o := range c.Orders {
@@ -153,8 +156,11 @@ func decodeChunk(p *wire.Reader) (c AppendChunk) {
 	c.FirstTimestamp = p.Uint()
 	c.LastTimestamp = p.Uint()
 	c.Session = p.Uint()
-	is := p.Below(4)
-	c.Follows, c.Busy = is&1 != 0, is&2 != 0
+	is := p.Below(8)
+	if c.Follows, c.Busy = is&1 != 0, is&2 != 0; is&4 != 0 {
+		c.Saved = int64(p.Uint())
+		p.Need(c.Saved > 0 && c.Saved <= format.MaxSaved)
+	}
 	has := p.Below(8)
 	if c.Condition.HasNext = has&1 != 0; c.Condition.HasNext {
 		c.Condition.Next = p.Uint()
@@ -176,7 +182,7 @@ func decodeChunk(p *wire.Reader) (c AppendChunk) {
 		p.Need(o.Record < c.Count && len(o.Token) <= MaxToken)
 		return o
 	})
-	p.Need(c.Count > 0 && c.Len > 0 && c.Len <= 1<<40) // sums of lengths stay numbers
+	p.Need(c.Count > 0 && c.Len > 0 && c.Len <= format.MaxChunkLen)
 	return c
 }
 

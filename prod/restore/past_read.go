@@ -55,23 +55,25 @@ func (p *Past) partAt(ctx context.Context, id, record uint64) (object string, en
 	return object, end, nil
 }
 
-// Bytes returns about how much room a stream's records take, from a sequence number on.
-func (p *Past) Bytes(ctx context.Context, id, from uint64) (bytes int64, err error) {
-	add := func(first, end uint64, size int64) {
+// Size returns about how many bytes a stream's records take from a sequence number on, as they are stored and
+// before compression.
+func (p *Past) Size(ctx context.Context, id, from uint64) (stored, plain int64, err error) {
+	add := func(first, end uint64, size, plainSize int64) {
 		if end > from {
-			bytes += int64(float64(size) * float64(end-max(first, from)) / float64(end-first))
+			share := float64(end-max(first, from)) / float64(end-first)
+			stored, plain = stored+int64(float64(size)*share), plain+int64(float64(plainSize)*share)
 		}
 	}
 	first, end := keys.RefRange(id, from)
 	_, err = p.cluster.Rows(ctx, 0, first, end, func(r core.Row) error {
 		ref, _ := format.DecodeRef(r.Val) // The read reports a damaged one.
 		for _, s := range ref.Spans {
-			add(s.Chunk.First, s.Chunk.End(), s.Chunk.Len)
+			add(s.Chunk.First, s.Chunk.End(), s.Chunk.Len, s.Chunk.PlainLen())
 		}
 		for _, e := range ref.Entries {
-			add(e.First, e.End(), e.Footer.Off)
+			add(e.First, e.End(), e.Footer.Off, e.PlainLen())
 		}
 		return nil
 	})
-	return bytes, err
+	return stored, plain, err
 }

@@ -53,25 +53,25 @@ func (s *session) checkRoom(ctx context.Context, past *restore.Past, target *cli
 		return nil
 	}
 	fits := func(need int64, free *int64) bool { return free == nil || need <= max(*free, 0) }
-	var size int64
+	var size, plainSize int64
 	for _, asksTarget := range []bool{false, true} { // What an earlier run has copied needs no room.
-		size = 0
+		size, plainSize = 0, 0
 		err := s.eachStream(ctx, past, func(in star.Info) error {
 			if to := s.resultOf(&in); asksTarget {
 				tail, _ := target.Stream(to.Basin, to.Stream).Tail(ctx) // Without an answer all records count.
 				in.First = max(in.First, tail.SeqNum)
 			}
-			bytes, err := past.Bytes(ctx, in.ID, in.First)
-			size += bytes
+			stored, plain, err := past.Size(ctx, in.ID, in.First)
+			size, plainSize = size+stored, plainSize+plain
 			return err
 		})
-		if err != nil || (fits(2*size, room) && fits(size, quota)) {
+		if err != nil || (fits(2*size, room) && fits(plainSize, quota)) {
 			return err
 		}
 	}
-	if !fits(size, quota) {
+	if !fits(plainSize, quota) {
 		return fmt.Errorf("%w: the copy needs %d MiB more than it has left. Make room, have the limit raised, "+
-			"or have an operator recover into a name outside the tenant's scope", ErrNoQuota, (size-*quota)>>20+1)
+			"or have an operator recover into a name outside the tenant's scope", ErrNoQuota, (plainSize-*quota)>>20+1)
 	}
 	return fmt.Errorf("%w: the recovery needs %d MiB above the reserve, which is twice its records. Add %d MiB, by enlarging the disk "+
 		"or removing other files from it. Deleting streams frees nothing until the recovery has ended",

@@ -68,7 +68,7 @@ func (s *sizedStream) add(r core.Row) (waits bool) {
 	}
 	for i := range ref.Entries {
 		if e := &ref.Entries[i]; !e.Lost && e.LiveFrom <= e.First {
-			s.settled = extent{s.settled.records + e.Count, s.settled.bytes + e.Footer.Off}
+			s.settled = extent{s.settled.records + e.Count, s.settled.bytes + e.PlainLen()}
 		}
 	}
 	return false
@@ -115,7 +115,7 @@ func (z *sizer) finish(ctx context.Context, streams sizedStreams, budget int) (e
 	streams = streams.unfinished()
 	if err := z.readEach(ctx, streams, keys.Writer, keys.ParseWriter, func(s *sizedStream, value string) {
 		writer, _ := format.DecodeWriter(value)
-		s.absorbed = extent{writer.End, writer.AbsorbedBytes}
+		s.absorbed = extent{writer.End, writer.AbsorbedBytes + writer.Saved}
 	}); err != nil {
 		return false, err
 	}

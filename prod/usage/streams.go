@@ -12,7 +12,7 @@ import (
 	"nova/prod/access/tenant"
 )
 
-// liveBytes is the size of the chunks of a ref's live records, from a sequence number on. It leaves out footers, so a
+// liveBytes is the plain size of the chunks of a ref's live records, from a sequence number on. It leaves out footers, so a
 // rewrite does not change it. Of a partly trimmed chunk or object it counts the live records' share by their number.
 func liveBytes(ref *format.Ref, from uint64) (sum int64) {
 	add := func(bytes int64, first, count, live uint64) {
@@ -22,11 +22,11 @@ func liveBytes(ref *format.Ref, from uint64) (sum int64) {
 	}
 	for i := range ref.Spans {
 		c := &ref.Spans[i].Chunk
-		add(c.Len, c.First, uint64(c.Count), from)
+		add(c.PlainLen(), c.First, uint64(c.Count), from)
 	}
 	for i := range ref.Entries {
 		if e := &ref.Entries[i]; !e.Lost {
-			add(e.Footer.Off, e.First, e.Count, max(from, e.LiveFrom))
+			add(e.PlainLen(), e.First, e.Count, max(from, e.LiveFrom))
 		}
 	}
 	return sum

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"nova/core"
+	"nova/core/format"
 	"nova/core/law"
 	"nova/core/serve"
 	"nova/sim"
@@ -236,11 +237,23 @@ func (w *Workload) askStar(p *sim.Proc, r serve.Request, a *request) {
 	if w.unanswered[p] >= mostAsked && r.Verb != serve.VerbClose {
 		return // Clients wait for answers. So a star that is paused does not get ever more requests.
 	}
+	describeChunks(&p.Sim.Options, r.Chunks)
 	w.awaitAnswer(p, &r, a)
 	if !a.isImplied {
 		w.tellStarRequest(p, &r)
 	}
 	p.PushRequest(serve.Queue, r.Encode())
+}
+
+// describeChunks adds what a star's host says of chunks. It draws nothing, so a record of the run needs only its options.
+func describeChunks(o *sim.Options, chunks []serve.AppendChunk) {
+	for i := range chunks {
+		c := &chunks[i]
+		if o.Compresses {
+			c.Saved = min(c.Len*int64(c.Blob%4), format.MaxSaved)
+		}
+		c.Busy = o.BusyStreams && c.Stream%2 == 1 && c.Blob%8 != 0
+	}
 }
 
 // awaitAnswer numbers a request to a star, and tells the judges of it.

@@ -3,6 +3,7 @@ package ingest
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"nova/core"
@@ -142,7 +143,8 @@ type chunk struct {
 	follows bool   // others of the session are in an earlier slot that is on its way
 	alone   bool   // it has one batch, of a session that has had conditions
 	batches []*Pending
-	bytes   []byte
+	room    int64  // of the batches
+	bytes   []byte // plain
 	request serve.AppendChunk
 
 	err    error // why it was not appended
@@ -171,7 +173,7 @@ func chunksOf(l *line, batches []*Pending) (chunks []*chunk) {
 		}
 		size += p.room
 		last := chunks[len(chunks)-1]
-		last.batches, joins = append(last.batches, p), !alone
+		last.batches, last.room, joins = append(last.batches, p), size, !alone
 	}
 	return chunks
 }
@@ -186,17 +188,32 @@ func (p *Pending) isCommand() bool {
 	return false
 }
 
+// writeAll writes the chunks of a slot. Long ones take milliseconds to compress, so they are written concurrently.
+func writeAll(chunks []*chunk, blobs *Blobs) {
+	const long = 128 << 10
+	var others sync.WaitGroup
+	for _, c := range chunks[1:] {
+		if c.room >= long {
+			others.Go(func() { c.write(blobs) })
+		} else {
+			c.write(blobs)
+		}
+	}
+	chunks[0].write(blobs)
+	others.Wait()
+}
+
 // write writes the bytes of a chunk, and the request for it.
 func (c *chunk) write(blobs *Blobs) {
-	room, count := 1, uint32(0)
+	count := uint32(0)
 	var tags []records.Tag
 	for _, p := range c.batches {
 		if p.batch.Tag != 0 {
 			tags = append(tags, records.Tag{Record: count, Value: p.batch.Tag})
 		}
-		room, count = room+int(p.room), count+p.batch.Skip+uint32(len(p.batch.Records))
+		count += p.batch.Skip + uint32(len(p.batch.Records))
 	}
-	c.bytes = records.AppendHead(make([]byte, 0, room), tags)
+	c.bytes = records.AppendHead(make([]byte, 0, 1+c.room), tags)
 	r := &c.request
 	r.Stream, r.Oldest = c.line.id, c.batches[0].arrived
 	timestamp := uint64(0)
@@ -224,7 +241,8 @@ func (c *chunk) write(blobs *Blobs) {
 	if c.alone {
 		r.Condition = c.batches[0].batch.Condition
 	}
-	r.CRC, r.Len, r.Blob = format.CRC(c.bytes), int64(len(c.bytes)), blobs.put(c.bytes)
+	stored := records.Compress(c.bytes, r.Count)
+	r.CRC, r.Len, r.Saved, r.Blob = format.CRC(stored), int64(len(stored)), int64(len(c.bytes)-len(stored)), blobs.put(stored)
 }
 
 // acknowledge says where the batches of a chunk stand.

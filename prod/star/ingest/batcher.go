@@ -183,9 +183,7 @@ func (b *Batcher) launchOne(limit int64) {
 func (b *Batcher) fly(chunks []*chunk, before, f *flight) {
 	began := time.Now()
 	r := serve.Request{Verb: serve.VerbAppend, Chunks: make([]serve.AppendChunk, 0, len(chunks))}
-	for _, c := range chunks {
-		c.write(b.blobs)
-	}
+	writeAll(chunks, b.blobs)
 	b.markBusy(chunks)
 	chunks = b.quietLast(chunks)
 	for _, c := range chunks {

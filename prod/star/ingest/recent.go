@@ -46,7 +46,7 @@ type RecentChunk struct {
 	epoch, slot uint64
 	last        uint64       // the timestamp of its last record
 	Extent      serve.Extent // where the bytes stand in the chain
-	Bytes       []byte       // nil: they had to go
+	Bytes       []byte       // plain, so that followers decompress nothing; nil: they had to go
 }
 
 // chunkOverhead is the memory of a RecentChunk beside its bytes. For small appends it is the larger part.
@@ -97,7 +97,7 @@ func (r *Recent) add(chunks []*chunk, a *serve.Answer) {
 			r.enter(&RecentChunk{
 				last:   max(ack.Timestamp, c.request.LastTimestamp),
 				stream: c.request.Stream, epoch: a.Place.Epoch, slot: a.Place.Slot, Bytes: c.bytes,
-				Extent: serve.Extent{First: ack.First, Count: uint64(c.request.Count), At: at, Off: off, Len: c.request.Len, CRC: c.request.CRC, Timestamp: max(ack.Timestamp, c.request.FirstTimestamp), Newest: c.request.Newest},
+				Extent: serve.Extent{First: ack.First, Count: uint64(c.request.Count), At: at, Off: off, Len: c.request.Len, Saved: c.request.Saved, CRC: c.request.CRC, Timestamp: max(ack.Timestamp, c.request.FirstTimestamp), Newest: c.request.Newest},
 			}, c.request.TrimPoint(ack.First))
 		}
 		if ack.Reason == serve.None || ack.Reason == serve.Deleted { // Chunks of a deleted stream are in the slot, too.

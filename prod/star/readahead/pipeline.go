@@ -63,7 +63,7 @@ func (r *Reader) Follow(ctx context.Context, p serve.ReadPlan, from, end, expect
 func (r *Reader) FollowParts(ctx context.Context, first Part, plan Planner, from, end, expected uint64) (next uint64, err error) {
 	n, size := min(1, len(first.Extents)), uint64(0) // The first chunk does not count: the read may begin at its end.
 	for ; n < len(first.Extents) && size <= expected; n++ {
-		size += uint64(first.Extents[n].Len)
+		size += uint64(first.Extents[n].PlainLen())
 	}
 	if size > expected {
 		if from, err = r.newPipeline(Part{first.Extents[:n], first.Until, first.Take}, nil).run(ctx, from, end); err != nil {

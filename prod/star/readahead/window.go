@@ -65,11 +65,15 @@ func beginsObject(extents []serve.Extent, i int) bool {
 }
 
 // fit says how many of the first extents a window of so many bytes holds, at least one, and how
-// many bytes they need.
+// many bytes they need. That includes the largest block that a reader may have to decompress.
 func fit(extents []serve.Extent, room int64) (n int, need int64) {
 	need = readOverhead
-	for ; n < len(extents); n++ {
-		cost := extents[n].Len + extentOverhead
+	for block := int64(0); n < len(extents); n++ {
+		x := &extents[n]
+		cost := x.Len + extentOverhead
+		if longest := min(x.PlainLen(), records.MaxBlock); x.Saved > 0 && longest > block {
+			cost, block = cost+longest-block, longest
+		}
 		if beginsObject(extents, n) {
 			cost += requestOverhead
 		}
@@ -104,7 +108,7 @@ func (r *Reader) borrow(ctx context.Context, extents []serve.Extent) (*budget.Re
 func isSmall(extents []serve.Extent) bool {
 	var size int64
 	for i := range min(len(extents), smallExtents) {
-		size += extents[i].Len
+		size += extents[i].PlainLen()
 	}
 	return len(extents) <= sizes.Limit(smallExtents, 2) && size <= smallBytes
 }

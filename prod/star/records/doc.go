@@ -8,4 +8,6 @@
 // stand after their lengths. The footer says how many records there are, what the checksum of the
 // bytes is, and below which timestamp none is: a star does not look into the bytes, and timestamps
 // never fall within a stream.
+//
+// Version 3 adds tags, and version 4 compresses the records. Their constants say how.
 package records

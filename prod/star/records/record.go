@@ -19,6 +19,10 @@ const (
 	// taggedVersion is followed by the number of tags, the tags in the order of their records, and the records. A tag is
 	// the index of its record, and 8 bytes, big-endian. The number and the indexes are varints. It needs format 4.
 	taggedVersion = 3
+	// compressedVersion is followed by the number of tags, the tags, and blocks of whole records. It needs format 4.
+	// A block begins with four varints: the number of its records, the timestamp of the record before it, its plain
+	// length, and its stored length. Its bytes are a zstd frame, or the plain ones if both lengths are equal.
+	compressedVersion = 4
 )
 
 // Tag is an s2.AppendInput.Tag in a chunk.
@@ -32,12 +36,16 @@ const tagSize = 8
 // TagRoom is the most bytes that a tag adds to a chunk.
 const TagRoom = 2*binary.MaxVarintLen32 + tagSize
 
-// AppendHead begins a chunk's bytes.
+// AppendHead begins a plain chunk's bytes.
 func AppendHead(b []byte, tags []Tag) []byte {
 	if len(tags) == 0 {
 		return append(b, ChunkVersion)
 	}
-	b = binary.AppendUvarint(append(b, taggedVersion), uint64(len(tags)))
+	return appendTags(append(b, taggedVersion), tags)
+}
+
+func appendTags(b []byte, tags []Tag) []byte {
+	b = binary.AppendUvarint(b, uint64(len(tags)))
 	for _, tag := range tags {
 		b = binary.BigEndian.AppendUint64(binary.AppendUvarint(b, uint64(tag.Record)), tag.Value)
 	}
@@ -116,60 +124,93 @@ func (r *chunkReader) tags(count uint32) (tags []Tag) {
 }
 
 // DecodeChunk calls f for each of a chunk's records in order, until f fails. No record has a
-// timestamp below floor. The records share the chunk's bytes, and f must not keep the pointer. A chunk
-// that does not hold exactly count records is ErrChunk.
+// timestamp below floor. The records share the chunk's bytes, or those of a block. f may keep the bytes, but not the
+// pointer. A chunk that does not hold exactly count records is ErrChunk.
 func DecodeChunk(b []byte, first uint64, count uint32, floor uint64, f func(*Record) error) error {
-	refuse := func(why string) error {
-		return fmt.Errorf("decode chunk of %d records from %d: %s: %w", count, first, why, ErrChunk)
+	d := chunkDecoder{first: first, count: count, floor: floor, from: first, f: f}
+	return d.decode(b)
+}
+
+// chunkDecoder decodes one chunk.
+type chunkDecoder struct {
+	first uint64
+	count uint32
+	floor uint64
+	from  uint64 // f gets no earlier record
+	f     func(*Record) error
+
+	next   uint64 // the sequence number of the next record
+	tags   []Tag
+	record Record
+}
+
+func (d *chunkDecoder) refuse(why string) error {
+	return fmt.Errorf("decode chunk of %d records from %d: %s: %w", d.count, d.first, why, ErrChunk)
+}
+
+func (d *chunkDecoder) decode(b []byte) error {
+	if len(b) == 0 || b[0] < ChunkVersion || b[0] > compressedVersion {
+		return d.refuse("unknown version")
 	}
-	if len(b) == 0 || (b[0] != ChunkVersion && b[0] != taggedVersion) {
-		return refuse("unknown version")
+	r := chunkReader{rest: b[1:]}
+	if d.next = d.first; b[0] != ChunkVersion {
+		d.tags = r.tags(d.count)
 	}
-	r, timestamp := chunkReader{rest: b[1:]}, uint64(0)
-	var tags []Tag
-	if b[0] == taggedVersion {
-		tags = r.tags(count)
+	switch {
+	case r.bad:
+		return d.refuse("its tags are cut short, out of order, or of no record")
+	case b[0] == compressedVersion:
+		return d.blocks(&r, d.count)
 	}
-	if r.bad {
-		return refuse("its tags are cut short, out of order, or of no record")
-	}
-	var record Record
-	for i := range count {
-		record.Tag = 0
-		if len(tags) > 0 && tags[0].Record == i {
-			record.Tag, tags = tags[0].Value, tags[1:]
-		}
+	return d.records(&r, d.count, 0)
+}
+
+// records decodes all of r, which has so many records that follow one with a timestamp.
+func (d *chunkDecoder) records(r *chunkReader, count uint32, timestamp uint64) error {
+	for record := &d.record; count > 0; count, d.next = count-1, d.next+1 {
 		timestamp += r.number()
-		record.Position = s2.Position{SeqNum: first + uint64(i), Timestamp: max(timestamp, floor)}
-		record.Headers = r.headers()
-		record.Body = r.bytes()
+		*record = Record{Position: s2.Position{SeqNum: d.next, Timestamp: max(timestamp, d.floor)}, Headers: r.headers(), Body: r.bytes()}
 		if r.bad {
-			return refuse("a record is cut short")
+			return d.refuse("a record is cut short, or its block does not decompress")
 		}
-		if err := f(&record); err != nil {
+		for index := d.next - d.first; len(d.tags) > 0 && uint64(d.tags[0].Record) <= index; d.tags = d.tags[1:] {
+			if uint64(d.tags[0].Record) == index {
+				record.Tag = d.tags[0].Value
+			}
+		}
+		if d.next < d.from {
+			continue
+		}
+		if err := d.f(record); err != nil {
 			return err
 		}
 	}
 	if len(r.rest) != 0 {
-		return refuse("it is longer than its records")
+		return d.refuse("it is longer than its records")
 	}
 	return nil
 }
 
+// errEnough ends a read within a chunk.
+var errEnough = errors.New("the read has all its records")
+
 // ReadChunk calls f for the records of a chunk that lie in [*next, end), and moves next behind
 // each.
 func ReadChunk(x *serve.Extent, b []byte, next *uint64, end uint64, f func(*Record) error) error {
-	if x.End() <= *next || x.First >= end {
+	if x.End() <= *next || x.First >= end || *next >= end {
 		return nil
 	}
-	return DecodeChunk(b, x.First, uint32(x.Count), x.Timestamp, func(r *Record) error {
-		if r.SeqNum < *next || r.SeqNum >= end {
-			return nil
-		}
+	d := chunkDecoder{first: x.First, count: uint32(x.Count), floor: x.Timestamp, from: *next, f: func(r *Record) error {
 		if err := f(r); err != nil {
 			return err
 		}
-		*next = r.SeqNum + 1
+		if *next = r.SeqNum + 1; *next == end && end < x.End() {
+			return errEnough
+		}
 		return nil
-	})
+	}}
+	if err := d.decode(b); !errors.Is(err, errEnough) {
+		return err
+	}
+	return nil
 }

@@ -132,7 +132,8 @@ func (s *survey) contentsOf(chain *keys.Due, m *format.BatchMarker) (all batchCo
 	byStream := map[uint64]int{} // chunks; never ranged over
 	isCounted := m.Load.Rows > 0 // Otherwise the auditor takes each chunk for a row, and knows only their mean length.
 	for _, slot := range m.Slots {
-		chunks := s.chunksOf(keys.Slot(chain.Star, chain.Epoch, slot.Slot), slot.Footer)
+		footer := s.footerOf(keys.Slot(chain.Star, chain.Epoch, slot.Slot), slot.Footer)
+		chunks := footer.Chunks()
 		if len(chunks) == 0 && slot.Footer.Off > 0 {
 			return all, false
 		}
@@ -150,21 +151,24 @@ func (s *survey) contentsOf(chain *keys.Due, m *format.BatchMarker) (all batchCo
 		looksSmall := slot.Footer.Off < int64(len(chunks))*readByRange(&s.Dials)
 		if len(chunks) > 1 && small > 0 && (isCounted || looksSmall) {
 			all.cached += small + slot.Footer.Len + cacheOverhead
+			if isCounted && s.Dials.BusyBytes > 0 {
+				all.cached -= bytesOf(busyChunksOf(&s.Dials, footer))
+			}
 		}
 	}
 	return all, true
 }
 
-// chunksOf returns the chunks of a slot, from the first copy whose footer is intact.
-func (s *survey) chunksOf(key string, window format.FooterWindow) []format.Chunk {
+// footerOf returns the first intact footer among the copies of a slot.
+func (s *survey) footerOf(key string, window format.FooterWindow) format.Footer {
 	for _, bucket := range s.World.Buckets() {
 		if slot := bucket.Lookup(key); slot != nil && slot.Size() >= window.Off+window.Len {
 			if footer, err := format.DecodeFooter(slot.Body.Read(window.Off, window.Len)); err == nil {
-				return footer.Chunks()
+				return footer
 			}
 		}
 	}
-	return nil
+	return ""
 }
 
 // deadStars has the rule for the loop that ripens the settle markers of stars that are not registered.

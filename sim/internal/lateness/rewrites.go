@@ -16,8 +16,8 @@ const (
 	memberLevel = 3
 	// shardShare is how many markers of each shard a page has room for.
 	shardShare = 512
-	// busyChunks is from how many chunks in a batch a stream is not quiet.
-	busyChunks = 32
+	// manyChunks is from how many chunks in a batch a stream is not quiet.
+	manyChunks = 32
 	// cacheOverhead is what a slot takes in the fetch cache beside its bytes.
 	cacheOverhead = 384
 )
@@ -48,6 +48,8 @@ type batch struct {
 
 	streamBytes map[string]int64 // by the key of each stream, as is the following; never ranged over
 	checked     map[string]bool  // it has a chunk at which its spread is checked
+
+	busy []format.Chunk
 }
 
 func (w *rewrites) begin() {
@@ -78,6 +80,8 @@ func (w *rewrites) sent(e *sim.Effect) {
 			w.batches[lane] = &batch{BatchMarker: m, early: early, chunks: map[string]int{}, streamBytes: map[string]int64{}, checked: map[string]bool{}}
 		}
 	case b == nil || b.footers < len(b.Slots):
+	case e.Path.Len() == jobLevel+1 && e.Op.Kind == core.KTxn:
+		w.judgeResidue(e, b)
 	case e.Path.Len() == memberLevel && e.Op.Kind == core.KGet:
 		w.judgeLookup(e.Op.Key, b)
 	case e.Path.Len() != memberLevel+1:
@@ -85,7 +89,7 @@ func (w *rewrites) sent(e *sim.Effect) {
 		w.reply = nil // The busy members begin together, once the quiet ones have ended.
 	case e.Op.Kind == core.KGet:
 		width := w.Dials.MemberWidth
-		if b.chunks[e.Op.Key] < busyChunks && !b.mixed && w.Dials.StagedBytes > 0 {
+		if b.chunks[e.Op.Key] < manyChunks && !b.mixed && w.Dials.StagedBytes > 0 {
 			width *= 8
 		}
 		w.requireWidth(e, memberLevel, width, "members")
@@ -98,7 +102,7 @@ func (w *rewrites) sent(e *sim.Effect) {
 func (w *rewrites) judgeLookup(stream string, b *batch) {
 	d := &w.Dials
 	dense := len(b.chunks) >= d.DenseStreams
-	if !b.early || !dense || b.chunks[stream] == 0 || b.checked[stream] {
+	if !b.early || !dense || b.chunks[stream] == 0 || b.checked[stream] || b.isBusy(stream) {
 		return
 	}
 	if least := d.SizeTrigger / 2 / int64(d.SpreadSlots); b.streamBytes[stream] < least {
@@ -175,7 +179,7 @@ func (w *rewrites) replied(e *sim.Effect, r *core.Reply) {
 }
 
 func (b *batch) addFooter(d *core.Dials, footer format.Footer) {
-	b.footers++
+	b.footers, b.busy = b.footers+1, append(b.busy, busyChunksOf(d, footer)...)
 	for i := range footer.Len() {
 		chunk := footer.Chunk(i)
 		stream := keys.Stream(chunk.Stream)
@@ -197,8 +201,11 @@ func readByRange(d *core.Dials) int64 { return max(largeChunk(d), 1<<10) }
 
 // slotsInCache is how many slots fit into a cache, counted from the batch's first. The slots of which the era knows
 // nothing are taken to be like the others: like those of the batch, or like all whose markers it has read.
-func (b *batch) slotsInCache(capacity int64) uint64 {
-	own := b.bytes
+func (b *batch) slotsInCache(d *core.Dials) uint64 {
+	own, capacity := b.bytes, d.StagedBytes
+	if d.BusyBytes > 0 {
+		own -= bytesOf(b.busy)
+	}
 	for _, slot := range b.Slots {
 		own += slot.Footer.Len + cacheOverhead
 	}
@@ -222,11 +229,15 @@ func (w *rewrites) judgeWindow(e *sim.Effect, b *batch) {
 		return
 	}
 	first, eras := b.Slots[0].Slot, runningLanes(e, jobLevel)
-	share := max(b.End()-first, b.slotsInCache(w.Dials.StagedBytes)/uint64(eras))
 	chunks, bytes, refs := 0, int64(0), w.replacedSpanRows(e.Op.Txn)
+	fitting, isBusy := b.slotsInCache(&w.Dials), len(refs) > 0 && b.isBusy(keys.Stream(refs[0].Spans[0].Chunk.Stream))
+	if isBusy && w.Dials.BusyBytes > 0 {
+		fitting = min(fitting, uint64(w.Dials.BusyBytes*int64(len(b.Slots))/bytesOf(b.busy)))
+	}
+	share := max(b.End()-first, fitting/uint64(eras))
 	for _, ref := range refs {
 		from, slot := first, ref.Spans[0].Slot
-		if worthAnObject := !b.early || bytes >= w.Dials.SizeTrigger; worthAnObject && slot >= b.End() {
+		if worthAnObject := !b.early || isBusy || bytes >= w.Dials.SizeTrigger; worthAnObject && slot >= b.End() {
 			from = min(first, refs[0].Spans[0].Slot)
 		}
 		if chunks >= min(16, w.Dials.ScanPage) && slot >= from+share {

@@ -27,6 +27,7 @@ type chunk struct {
 	// Once it is committed.
 	index  int          // of its entry in the model
 	total  int64        // bytes of the stream up to its end
+	saved  int64        // by compression, likewise
 	slot   law.Loss     // that holds it
 	stored format.Chunk // as the slot's footer has it
 }

@@ -113,7 +113,7 @@ func (r *Read) describes(x *serve.Extent, cs []*chunk) bool {
 			return false
 		}
 	}
-	return x.Len == c.Len && x.CRC == c.CRC && x.Timestamp == c.stored.FirstTimestamp && x.Newest == c.stored.Newest
+	return x.Len == c.Len && x.Saved == c.Saved && x.CRC == c.CRC && x.Timestamp == c.stored.FirstTimestamp && x.Newest == c.stored.Newest
 }
 
 // Fetched judges the bytes that one replica has given.

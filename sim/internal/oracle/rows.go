@@ -23,13 +23,17 @@ func (o *Oracle) committed(slot *world.Object) {
 // chunksOf returns the chunks of a committed slot, and notes in each where it is stored.
 func (o *Oracle) chunksOf(slot *world.Object) (chunks []*chunk) {
 	star, epoch, n, _ := keys.ParseSlot(slot.Key)
-	for _, stored := range checks.FooterOf(slot).Chunks() {
+	footer := checks.FooterOf(slot)
+	for i, stored := range footer.Chunks() {
 		body := slot.Body.Slice(stored.Off, stored.Len)
 		blob, _, _, _ := body.Blob()
 		c := o.chunks[blob]
 		if c == nil {
 			o.sim.BreakLaw(law.Bytes, "%s holds records of stream %d that no valid request had", slot.Key, stored.Stream)
 			continue
+		}
+		if busy := footer.Busy(); (c.Busy && i >= busy) || (!c.Busy && i == busy-1) {
+			o.sim.BreakLaw(law.Contract, "%s counts %d chunks up to its last busy one, and chunk %d is busy: %v", slot.Key, busy, i, c.Busy)
 		}
 		c.stored, c.slot = stored, law.Loss{Star: star, Epoch: epoch, Slot: n}
 		chunks = append(chunks, c)
@@ -56,9 +60,9 @@ func (o *Oracle) commit(c *chunk) {
 	if only := c.Condition.Epoch; only != 0 && only != c.slot.Epoch {
 		o.sim.BreakLaw(law.Contract, "%s commits blob %d of stream %d, which only epoch %d may take", key, c.Blob, c.Stream, only)
 	}
-	c.committed, c.index, c.total = true, len(st.chunks), c.Len
+	c.committed, c.index, c.total, c.saved = true, len(st.chunks), c.Len, c.Saved
 	if c.index > 0 {
-		c.total += st.chunks[c.index-1].total
+		c.total, c.saved = c.total+st.chunks[c.index-1].total, c.saved+st.chunks[c.index-1].saved
 	}
 	st.chunks = append(st.chunks, c)
 	if e.After.Trim > e.Before.Trim {
@@ -68,7 +72,7 @@ func (o *Oracle) commit(c *chunk) {
 	// A star may raise a record time to that of an earlier record, and lower it to its own clock.
 	latest := min(st.newest, o.sim.Now()+2*o.sim.Dials.Skew)
 	switch {
-	case got.Stream != c.Stream || got.First != e.Before.Next || got.Count != c.Count || got.Len != c.Len || got.CRC != c.CRC:
+	case got.Stream != c.Stream || got.First != e.Before.Next || got.Count != c.Count || got.Len != c.Len || got.Saved != c.Saved || got.CRC != c.CRC:
 		o.sim.BreakLaw(law.Acked, "%s has blob %d as %s, and the model as [%d, %d) of stream %d", key, c.Blob, sim.Describe(got), e.Before.Next, e.After.Next, c.Stream)
 	case got.FirstTimestamp != e.Timestamps[0] || got.LastTimestamp != e.After.Timestamp:
 		o.sim.BreakLaw(law.Cursors, "%s gives blob %d the timestamps [%d %d], and the model %d", key, c.Blob, got.FirstTimestamp, got.LastTimestamp, e.Timestamps)
@@ -98,10 +102,10 @@ func (o *Oracle) checkWriter(c *world.Change) {
 	state := st.StateAfter(n)
 	if n > 0 {
 		want.End, want.Timestamp, want.Token = state.Next, state.Timestamp, state.Token
-		want.Newest, want.AbsorbedBytes = st.chunks[n-1].stored.Newest, st.chunks[n-1].total
+		want.Newest, want.AbsorbedBytes, want.Saved = st.chunks[n-1].stored.Newest, st.chunks[n-1].total, st.chunks[n-1].saved
 	}
 	if len(o.holes) > 0 && slices.ContainsFunc(st.chunks[:n], o.inHole) { // Nobody knows the bytes and times of those.
-		want.AbsorbedBytes = min(want.AbsorbedBytes, got.AbsorbedBytes)
+		want.AbsorbedBytes, want.Saved = min(want.AbsorbedBytes, got.AbsorbedBytes), min(want.Saved, got.Saved)
 		if o.inHole(st.chunks[n-1]) {
 			want.Newest, want.Timestamp = got.Newest, got.Timestamp
 		}
@@ -158,7 +162,7 @@ func (o *Oracle) checkEntry(key string, id uint64, e format.Entry) {
 		cs = cs[max(0, len(cs)-len(footer)):] // Dead chunks are not copied.
 		if !slices.EqualFunc(cs, footer, func(c *chunk, got format.Chunk) bool {
 			if got.Off = c.stored.Off; got.Lost() { // Package law knows whether that was accepted.
-				c.writtenOff, got.Len, got.CRC = true, c.stored.Len, c.stored.CRC
+				c.writtenOff, got.Len, got.Saved, got.CRC = true, c.stored.Len, c.stored.Saved, c.stored.CRC
 			}
 			return got == c.stored
 		}) {
