@@ -52,12 +52,14 @@ const (
 	tagLogObject
 	tagSource
 	tagUnchecked
+	tagCompressedRow
+	tagCompressedWriter
 )
 
 var tagNames = [...]string{"?", "ref row", "chain constants", "chain head", "chain cursors", "stream descriptor", "writer record",
 	"settle marker", "reap marker", "trim-check marker", "teardown marker", "batch marker", "intent", "parked marker", "number", "retention marker", "irrevocable record", "cluster",
 	"name", "basin", "star", "pause", "access token", "rows", "manifest", "restore", "damaged records", "damaged copies", "name of an encrypted stream", "term",
-	"progress of the scrub", "log object", "source", "unchecked object"}
+	"progress of the scrub", "log object", "source", "unchecked object", "ref row with compressed chunks", "writer record with compressed chunks"}
 
 // writer appends a value's fields: unsigned numbers as varints, signed numbers as
 // zigzag varints, strings after their length.
@@ -123,6 +125,14 @@ func openValue(t tag, v string) reader {
 		r.rest = v[2:]
 	}
 	return r
+}
+
+// openEither opens a value that has a second tag for a form with more fields, and reports whether it has that one.
+func openEither(short, long tag, v string) (r reader, isLong bool) {
+	if len(v) >= 2 && v[1] == byte(long) {
+		return openValue(long, v), true
+	}
+	return openValue(short, v), false
 }
 
 func (r *reader) fail(why string) {

@@ -15,7 +15,7 @@ func TestLinksRoundTrip(t *testing.T) {
 		links := Links{Acked: rapid.Uint64().Draw(t, "acked"), Log: rapid.StringN(0, 60, 255).Draw(t, "log")}
 		chunks := []Chunk{{Stream: 1, Count: 1, Len: 3}}
 		commands := []ChunkCommand{{Command: Command{Fences: true, Token: "t"}}}[:rapid.IntRange(0, 1).Draw(t, "commands")]
-		encoded, _ := EncodeSlotTail(3, chunks, links, commands...)
+		encoded, _ := EncodeSlotTail(3, chunks, links, 0, commands...)
 		size := int64(3 + len(encoded))
 		tail, err := ParseTail(BlankTail("abc"+encoded, size), size)
 		if f := tail.Footer; err != nil || f.Links() != links || !slices.Equal(f.Chunks(), chunks) || !slices.Equal(f.Commands(), commands) {
@@ -25,7 +25,7 @@ func TestLinksRoundTrip(t *testing.T) {
 }
 
 func TestLinksThatAreCutShortAreDamage(t *testing.T) {
-	whole := encodeFooter(nil, Links{Acked: 1, Log: "key"}, nil)
+	whole := encodeFooter(nil, Links{Acked: 1, Log: "key"}, 0, nil)
 	for end := footerHead; end < len(whole)-4; end++ {
 		short := []byte(whole[:end])
 		if _, err := DecodeFooter(string(put32(short, CRC(short)))); err == nil {

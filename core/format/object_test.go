@@ -84,7 +84,7 @@ func TestTail(t *testing.T) {
 func TestRefusedFooters(t *testing.T) {
 	for name, cs := range map[string][]Chunk{
 		"no records":       {{Stream: 1, Len: 3}},
-		"negative length":  {{Stream: 1, Count: 1, Len: -1}},
+		"negative offset":  {{Stream: 1, Count: 1, Off: -1, Len: 3}},
 		"bytes overflow":   {{Stream: 1, Count: 1, Off: 1<<63 - 1, Len: 1}},
 		"records overflow": {{Stream: 1, First: 1<<64 - 1, Count: 1}},
 		"overlap":          {{Stream: 1, Count: 1, Off: 0, Len: 4}, {Stream: 2, Count: 1, Off: 3, Len: 4}},

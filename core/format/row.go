@@ -93,7 +93,11 @@ func (r *reader) entry() (e Entry) {
 
 // Encode is the value of a ref row.
 func (r Ref) Encode() string {
-	w := beginValue(tagRow, 64+len(r.Spans)*64+len(r.Entries)*96)
+	t := tagRow
+	if r.isCompressed() {
+		t = tagCompressedRow
+	}
+	w := beginValue(t, 64+len(r.Spans)*64+len(r.Entries)*96)
 	w.b = append(w.b, byte(r.Kind))
 	w.uvarint(r.First)
 	w.uvarint(r.End)
@@ -113,7 +117,7 @@ func (r Ref) Encode() string {
 			w.entry(&r.Entries[i])
 		}
 	}
-	if r.isCompressed() {
+	if t == tagCompressedRow {
 		for saved := range r.savedOfParts {
 			w.size(*saved)
 		}
@@ -121,7 +125,8 @@ func (r Ref) Encode() string {
 	return w.end()
 }
 
-// savedOfParts yields the field Saved of each span or entry. These end the row, unless all are 0.
+// savedOfParts yields the field Saved of each span or entry. Unless all are 0, these end the row,
+// which then has tagCompressedRow.
 func (r *Ref) savedOfParts(yield func(*int64) bool) {
 	for i := range r.Spans {
 		if !yield(&r.Spans[i].Chunk.Saved) {
@@ -149,7 +154,7 @@ func (r *Ref) isCompressed() bool {
 // are of one stream, and lie in ascending slots.
 func DecodeRef(v string) (Ref, error) {
 	var row Ref
-	r := openValue(tagRow, v)
+	r, isCompressed := openEither(tagRow, tagCompressedRow, v)
 	row.Kind = RowKind(r.byte())
 	row.First = r.uvarint()
 	row.End = r.uvarint()
@@ -186,11 +191,11 @@ func DecodeRef(v string) (Ref, error) {
 	default:
 		r.fail("a row of no kind")
 	}
-	if r.rest != "" {
+	if isCompressed {
 		for saved := range row.savedOfParts {
 			*saved = r.size()
 		}
-		r.check(row.isCompressed(), "longer than its fields")
+		r.check(row.isCompressed(), "no chunk is compressed")
 	}
 	if err := r.finish(); err != nil {
 		return Ref{}, err

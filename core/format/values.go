@@ -227,7 +227,11 @@ func DecodeStar(v string) (Star, error) {
 
 // Encode is the value of writer/{id}.
 func (x Writer) Encode() string {
-	w := beginValue(tagWriter, 64+len(x.Star)+len(x.Token))
+	t := tagWriter
+	if x.Saved != 0 {
+		t = tagCompressedWriter
+	}
+	w := beginValue(t, 64+len(x.Star)+len(x.Token))
 	w.text(x.Star)
 	w.uvarint(x.Epoch)
 	w.uvarint(x.End)
@@ -236,7 +240,7 @@ func (x Writer) Encode() string {
 	w.ms(x.Newest)
 	w.uvarint(x.Timestamp)
 	w.text(x.Token)
-	if x.Saved != 0 {
+	if t == tagCompressedWriter {
 		w.size(x.Saved)
 	}
 	return w.end()
@@ -245,7 +249,7 @@ func (x Writer) Encode() string {
 // DecodeWriter decodes a stream's last-writer record.
 func DecodeWriter(v string) (Writer, error) {
 	var x Writer
-	r := openValue(tagWriter, v)
+	r, isCompressed := openEither(tagWriter, tagCompressedWriter, v)
 	x.Star = r.text()
 	x.Epoch = r.uvarint()
 	x.End = r.uvarint()
@@ -254,9 +258,9 @@ func DecodeWriter(v string) (Writer, error) {
 	x.Newest = r.ms()
 	x.Timestamp = r.uvarint()
 	x.Token = r.text()
-	if r.rest != "" {
+	if isCompressed {
 		x.Saved = r.size()
-		r.check(x.Saved != 0, "longer than its fields")
+		r.check(x.Saved != 0, "no chunk is compressed")
 	}
 	r.check(x.BytesAtCrossing <= x.AbsorbedBytes, "a size trigger crossed beyond the total")
 	if err := r.finish(); err != nil {

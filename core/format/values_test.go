@@ -56,7 +56,12 @@ func drawStores(t *rapid.T) []core.Store {
 func drawChunk(t *rapid.T, stream, first uint64) Chunk {
 	w := drawWindow(t)
 	return Chunk{Stream: stream, First: first, Count: rapid.Uint32Range(1, 1<<32-1).Draw(t, "count"),
-		CRC: rapid.Uint32().Draw(t, "crc"), Off: w.Off, Len: w.Len, Oldest: drawMs(t), Newest: drawMs(t)}
+		CRC: rapid.Uint32().Draw(t, "crc"), Off: w.Off, Len: w.Len, Saved: drawSaved(t), Oldest: drawMs(t), Newest: drawMs(t)}
+}
+
+// drawSaved draws 0 often, because a row in which all are 0 has none.
+func drawSaved(t *rapid.T) int64 {
+	return rapid.OneOf(rapid.Just[int64](0), rapid.Int64Range(1, MaxSaved)).Draw(t, "saved")
 }
 
 func drawRow(t *rapid.T) Ref {
@@ -78,7 +83,7 @@ func drawRow(t *rapid.T) Ref {
 	for range n {
 		e := Entry{Epoch: rapid.Uint64().Draw(t, "epoch"), First: row.End, Count: rapid.Uint64Range(1, 1<<40).Draw(t, "count"),
 			Revision: rapid.Uint32().Draw(t, "revision"), Generation: rapid.Uint32().Draw(t, "generation"), CreatedRev: rapid.Int64().Draw(t, "created"),
-			Class: drawClass(t), Footer: drawWindow(t), Bytes: drawSize(t), Oldest: drawMs(t), Newest: drawMs(t), Lost: drawBool(t),
+			Class: drawClass(t), Footer: drawWindow(t), Bytes: drawSize(t), Saved: drawSaved(t), Oldest: drawMs(t), Newest: drawMs(t), Lost: drawBool(t),
 			FirstTimestamp: rapid.Uint64().Draw(t, "first timestamp"), LastTimestamp: rapid.Uint64().Draw(t, "last timestamp")}
 		e.LiveFrom = rapid.Uint64Max(e.End()).Draw(t, "live")
 		row.Entries = append(row.Entries, e)
@@ -147,8 +152,8 @@ func codecs() []codec {
 		}, Star{"p", core.Express, "u"}, "0114017001"+"0175"),
 		of("Writer", Writer.Encode, DecodeWriter, func(t *rapid.T) Writer {
 			total := drawSize(t)
-			return Writer{drawText(t), rapid.Uint64().Draw(t, "epoch"), rapid.Uint64().Draw(t, "end"), total, rapid.Int64Range(0, total).Draw(t, "base"), drawMs(t), rapid.Uint64().Draw(t, "timestamp"), drawText(t)}
-		}, Writer{"s1", 3, 12, 1000, 8, 5, 7, "t"}, "010602733103"+"0ce80708"+"0a070174"),
+			return Writer{drawText(t), rapid.Uint64().Draw(t, "epoch"), rapid.Uint64().Draw(t, "end"), total, drawSaved(t), rapid.Int64Range(0, total).Draw(t, "base"), drawMs(t), rapid.Uint64().Draw(t, "timestamp"), drawText(t)}
+		}, Writer{"s1", 3, 12, 1000, 0, 8, 5, 7, "t"}, "010602733103"+"0ce80708"+"0a070174"),
 		of("Gone", Decommission.Encode, DecodeDecommission, func(t *rapid.T) Decommission {
 			return Decommission{DecommissionPhase(rapid.IntRange(1, 3).Draw(t, "phase")), drawMs(t), drawMs(t), drawStores(t)}
 		}, Decommission{DecommissionSwept, 5, 9, []core.Store{"a", "b"}}, "0110020a120201610162"),

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"nova/core"
+	"nova/core/format"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -15,7 +16,8 @@ func requests() []Request {
 		{Verb: VerbClose, ID: 1<<64 - 1},
 		{Verb: VerbAppend, ID: 3, Chunks: []AppendChunk{
 			{Stream: 1, Count: 1, CRC: 1<<32 - 1, Len: 1, Blob: 9, Oldest: -5, Newest: 1 << 40},
-			{Stream: 2, Count: 1<<32 - 1, Len: 1 << 40},
+			{Stream: 2, Count: 1<<32 - 1, Len: format.MaxChunkLen, Saved: format.MaxSaved},
+			{Stream: 2, Count: 1, Len: 1, Saved: 1, Busy: true},
 			{Stream: 2, Count: 3, Len: 9, Terms: Terms{
 				FirstTimestamp: 5, LastTimestamp: 1<<64 - 1, Session: 4, Follows: true,
 				Condition: Condition{HasNext: true, Next: 7, HasToken: true, Token: "t"},
@@ -67,6 +69,13 @@ func TestRequestsRoundTrip(t *testing.T) {
 			if _, err := DecodeAnswer(s[:k]); err == nil {
 				t.Errorf("%+v decodes from %d of %d bytes", a, k, len(s))
 			}
+		}
+	}
+	for _, c := range []AppendChunk{{Len: format.MaxChunkLen + 1}, {Len: 1, Saved: format.MaxSaved + 1}, {Len: 1, Saved: -1}} {
+		c.Stream, c.Count = 1, 1
+		r := Request{Verb: VerbAppend, Chunks: []AppendChunk{c}}
+		if _, err := DecodeRequest(r.Encode()); err == nil {
+			t.Errorf("%+v decodes, and no footer has room for its lengths", c)
 		}
 	}
 	for _, r := range []Request{{}, {Verb: 9}, {Verb: VerbAppend}, {Verb: VerbAppend, Chunks: []AppendChunk{{Stream: 1, Len: 1}}}, {Verb: VerbAppend, Chunks: []AppendChunk{{Stream: 1, Count: 1}}}} {
