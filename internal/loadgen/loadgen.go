@@ -1,5 +1,5 @@
-// Package loadgen has what all load generators share: when a request is due, and the percentiles of
-// the latencies.
+// Package loadgen has what all load generators share: when a request is due, the bodies of its records, and the
+// percentiles of the latencies.
 package loadgen
 
 import (

@@ -54,6 +54,7 @@ var outsideProd = []layer{
 	{folder: "internal/components", may: []string{"internal/failures"}},
 	{folder: "internal/failures"},
 	{folder: "sim/runner", may: []string{"core/law", "faults", "internal/human", "internal/remedy", "sim", "sim/..."}},
+	{folder: "internal/testkit/bodies", foreign: []string{"github.com/klauspost/compress"}},
 	{folder: "internal/testkit/certtest"},
 	{folder: "internal/reload", may: []string{"internal/wholefile"}, foreign: []string{"github.com/aws"}},
 	{folder: "internal/remedy"},
@@ -173,7 +174,7 @@ func product() (all []layer) {
 				l.foreign = []string{"*"}
 			}
 		}
-		l.tests = append([]string{"prod/...", testkit, "internal/model", "internal/newcluster"}, row.tests...)
+		l.tests = append([]string{"prod/...", testkit, "internal/loadgen", "internal/model", "internal/newcluster"}, row.tests...)
 		for _, other := range row.may {
 			switch other {
 			case above:

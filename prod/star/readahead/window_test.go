@@ -6,6 +6,7 @@ import (
 
 	"nova/core"
 	"nova/core/serve"
+	"nova/prod/star/records"
 )
 
 func TestAWindowIsChargedForChunksAndRequests(t *testing.T) {
@@ -30,5 +31,23 @@ func TestAWindowIsChargedForChunksAndRequests(t *testing.T) {
 		if n, need := fit(c.extents, c.room); int64(n) != c.fits || need != want {
 			t.Errorf("%s: %d chunks in %d bytes, want %d in %d", name, n, need, c.fits, want)
 		}
+	}
+}
+
+func TestAWindowBorrowsMemoryForOneDecompressedBlock(t *testing.T) {
+	need := func(saved ...int64) int64 {
+		extents := make([]serve.Extent, len(saved))
+		for i := range extents {
+			extents[i] = serve.Extent{Len: 100, Saved: saved[i]}
+		}
+		_, most := memoryOf(extents)
+		return most
+	}
+	plain := need(0, 0, 0)
+	if got := need(900, 4900, 1900) - plain; got != 5000 {
+		t.Errorf("compressed chunks of up to 5,000 bytes need %d bytes more than plain ones", got)
+	}
+	if got := need(0, 8<<20, 0) - plain; got != records.MaxBlock {
+		t.Errorf("a compressed chunk of many blocks needs %d bytes more than a plain one", got)
 	}
 }

@@ -3,6 +3,7 @@ package records
 import (
 	"bytes"
 	"encoding/binary"
+	"runtime"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -12,9 +13,10 @@ import (
 	"nova/prod/s2"
 )
 
-// MaxBlock bounds the plain bytes of a block, and so what a reader allocates at a time. A record takes at most a few
-// bytes more than it is metered, also when it is encrypted.
-const MaxBlock = s2.MaxBatchSize + 4<<10
+// MaxBlock bounds the plain bytes of a block, and so what a reader allocates at a time. It holds the largest record.
+// That takes more than it is metered: a byte for each name or value of 128 bytes, and some for its timestamp, its
+// lengths and its encryption.
+const MaxBlock = s2.MaxBatchSize + s2.MaxBatchSize/128 + 128
 
 // blockBytes is how many plain bytes a block has at most, unless it has only one record. Longer blocks would hardly
 // be smaller, and a reader of one record decompresses its whole block.
@@ -29,11 +31,12 @@ var (
 		return must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithWindowSize(128<<10)))
 	})
 	decoder = sync.OnceValue(func() *zstd.Decoder {
-		return must(zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderMaxMemory(2*MaxBlock)))
+		return must(zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderMaxMemory(2*MaxBlock),
+			zstd.WithDecoderConcurrency(runtime.GOMAXPROCS(0)))) // The default is at most four.
 	})
 )
 
-func must[T any](coder T, err error) T {
+func must[T *zstd.Encoder | *zstd.Decoder](coder T, err error) T {
 	if err != nil {
 		panic(err) // The options are constants.
 	}
@@ -71,9 +74,9 @@ func Compress(plain []byte, count uint32) []byte {
 		tags = r.tags(count)
 	}
 	s.chunk = appendTags(append(s.chunk[:0], compressedVersion), tags)
-	for before := uint64(0); len(r.rest) > 0; {
+	for before := uint64(0); len(r.rest) > 0 && !r.bad; {
 		block, records, later := r.cutBlock()
-		if r.bad || len(block) > MaxBlock {
+		if len(block) > MaxBlock {
 			return plain
 		}
 		stored := s.compressBlock(block)
@@ -82,7 +85,7 @@ func Compress(plain []byte, count uint32) []byte {
 		}
 		s.chunk, before = append(s.chunk, stored...), before+later
 	}
-	if len(s.chunk) > len(plain)-len(plain)/8 {
+	if r.bad || len(s.chunk) > len(plain)-len(plain)/8 {
 		return plain
 	}
 	return bytes.Clone(s.chunk)
@@ -92,7 +95,8 @@ func Compress(plain []byte, count uint32) []byte {
 func (r *chunkReader) cutBlock() (block []byte, records, later uint64) {
 	all := r.rest
 	for len(r.rest) > 0 {
-		rest, step := r.rest, r.number()
+		rest := r.rest
+		step := r.number()
 		r.headers()
 		r.bytes()
 		if records > 0 && len(all)-len(r.rest) > blockBytes() {

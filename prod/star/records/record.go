@@ -139,9 +139,8 @@ type chunkDecoder struct {
 	from  uint64 // f gets no earlier record
 	f     func(*Record) error
 
-	next   uint64 // the sequence number of the next record
-	tags   []Tag
-	record Record
+	next uint64 // the sequence number of the next record
+	tags []Tag
 }
 
 func (d *chunkDecoder) refuse(why string) error {
@@ -167,7 +166,7 @@ func (d *chunkDecoder) decode(b []byte) error {
 
 // records decodes all of r, which has so many records that follow one with a timestamp.
 func (d *chunkDecoder) records(r *chunkReader, count uint32, timestamp uint64) error {
-	for record := &d.record; count > 0; count, d.next = count-1, d.next+1 {
+	for record := new(Record); count > 0; count, d.next = count-1, d.next+1 {
 		timestamp += r.number()
 		*record = Record{Position: s2.Position{SeqNum: d.next, Timestamp: max(timestamp, d.floor)}, Headers: r.headers(), Body: r.bytes()}
 		if r.bad {

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
+	"nova/internal/loadgen"
 	"nova/prod/s2"
 )
 
@@ -53,7 +54,7 @@ func TestChunksComeBackAsTheyWere(t *testing.T) {
 			t.Fatal(d)
 		}
 		cut := b[:rapid.IntRange(0, len(b)-1).Draw(t, "cut")]
-		for _, damaged := range [][]byte{cut, append(b, 0), append([]byte{taggedVersion + 1}, b[1:]...)} {
+		for _, damaged := range [][]byte{cut, append(b, 0), append([]byte{compressedVersion + 1}, b[1:]...)} {
 			if err := DecodeChunk(damaged, 7, uint32(len(records)), floor, func(*Record) error { return nil }); !errors.Is(err, ErrChunk) {
 				t.Fatalf("%x instead of %x: %v, want ErrChunk", damaged, b, err)
 			}
@@ -94,8 +95,17 @@ func TestADamagedChunkIsRefused(t *testing.T) {
 
 func FuzzDecodeChunk(f *testing.F) {
 	f.Add(encoded(s2.SequencedRecord{Record: s2.Record{Body: []byte("one")}}), uint32(1))
+	f.Add(Compress(encoded(withBody(loadgen.Event(0, 2000)), withBody(loadgen.Event(1, 2000))), 2), uint32(2))
+	f.Add(Compress(AppendEmpty(AppendHead(nil, []Tag{{0, 7}, {29_999, 8}}), 30_000), 30_000), uint32(30_000))
+	for _, chunk := range hostileChunks(f) {
+		f.Add(chunk, uint32(1))
+	}
 	f.Fuzz(func(t *testing.T, b []byte, count uint32) {
-		_ = DecodeChunk(b, 0, count, 0, func(*Record) error { return nil })
+		var got uint32
+		err := DecodeChunk(b, 0, count, 0, func(*Record) error { got++; return nil })
+		if got > count || (err == nil && got < count) || (err != nil && !errors.Is(err, ErrChunk)) {
+			t.Errorf("%d of %d records: %v", got, count, err)
+		}
 	})
 }
 
