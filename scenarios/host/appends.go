@@ -15,6 +15,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/testkit/bodies"
 	"nova/prod/s2"
 )
 
@@ -54,7 +55,11 @@ func (u *user) drawRecord(t *topic) (r s2.AppendRecord) {
 	case u.oneIn(300):
 		size = s2.SmallBody + u.rng.IntN(1000)
 	}
-	r.Body = bytes.Repeat([]byte{'a' + byte(u.rng.IntN(26))}, size)
+	if letter := u.rng.IntN(26); letter%2 == 0 { // Half of the bodies compress.
+		r.Body = bytes.Repeat([]byte{'a' + byte(letter)}, size)
+	} else {
+		r.Body = []byte(bodies.NumberedText(uint64(size*26+letter), size))
+	}
 	odd := func() []byte {
 		return []byte(pick(u.rng, "name", "trim", " ", "\r", "\x00\"\\<\t", "é\u2028😀", "\xff\xfe\xfb"))
 	}

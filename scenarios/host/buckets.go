@@ -162,6 +162,11 @@ func (r *run) misplaceAndRepair() {
 		return moved[key] && (b.Law == law.Watched || b.Law == law.Reader) || r.told.lacks(moved, b)
 	})()
 	r.takeObjects(home, second, coreadmin.SettledPrefix, moved)
+	r.s.locked(func() {
+		for key := range moved {
+			r.told.reaches(repairCompressed, r.told.kinds.settled[key])
+		}
+	})
 	time.Sleep(time.Duration(2*r.dials.ReadGrace) * time.Millisecond)
 	r.operate(nil, func(ctx context.Context, c *cluster.Cluster) {
 		for try := range 8 {

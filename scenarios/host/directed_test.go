@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/auditor"
 	"nova/prod/client"
@@ -145,7 +146,7 @@ func TestASmallByteBudgetIsEnough(t *testing.T) {
 			t.Error(err)
 		}
 		for range 80 { // no chunk is large enough to be copied inside the store
-			if _, err := s.Append(context.Background(), batch(strings.Repeat("text ", 120))); err != nil {
+			if _, err := s.Append(context.Background(), batch(bodies.Text(600))); err != nil {
 				t.Error(err)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/bodies"
 	"nova/prod/s2"
 	"nova/sim/world"
 )
@@ -23,8 +24,9 @@ var usersKey = s2.EncryptionKey(sha256.Sum256([]byte("the users' key")))
 // secrets are the forms of that key, and the text that begins each batch.
 var secrets = []string{mark, string(usersKey[:]), usersKey.Base64()[:40], hex.EncodeToString(usersKey[:])}
 
-// hasSecret reports whether a text has the key or some plaintext.
+// hasSecret reports whether a text has the key or some plaintext, which may be compressed.
 func hasSecret(text string) bool {
+	text = bodies.Expanded(text)
 	for _, secret := range secrets {
 		if strings.Contains(text, secret) {
 			return true
@@ -72,9 +74,9 @@ func (l *ledger) judgeSecrecy(c *world.Change) {
 	}
 }
 
-// decodeChunk returns the timestamps and the plain bodies of a chunk's records. It is a second reader of
+// decodeChunk returns the timestamps and the decrypted bodies of a plain chunk's records. It is a second reader of
 // the stored form, written from the documentation of prod/star/records and prod/api/encrypt.
-func (l *ledger) decodeChunk(stream uint64, chunk string) (stamps []uint64, bodies [][]byte) {
+func (l *ledger) decodeChunk(stream uint64, chunk string) (stamps []uint64, decrypted [][]byte) {
 	d := l.descriptor(stream)
 	rest := bytes.NewBufferString(chunk[1:])
 	number := func() int {
@@ -102,9 +104,9 @@ func (l *ledger) decodeChunk(stream uint64, chunk string) (stamps []uint64, bodi
 			}
 			l.nonces[nonce], body = body, plain
 		}
-		stamps, bodies = append(stamps, stamp), append(bodies, body)
+		stamps, decrypted = append(stamps, stamp), append(decrypted, body)
 	}
-	return stamps, bodies
+	return stamps, decrypted
 }
 
 func decrypt(body []byte, info string) ([]byte, error) {

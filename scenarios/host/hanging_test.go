@@ -14,6 +14,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/core/law"
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/budget"
 	"nova/prod/s2"
@@ -86,7 +87,7 @@ func (r *run) chainsOfManyLives(t *testing.T) map[string]uint64 {
 	for range 12 {
 		for _, name := range []string{"standard", "express"} {
 			insist(func() error {
-				_, err := c.Stream(basin, name).Append(ctx, batch(strings.Repeat("text ", 200)))
+				_, err := c.Stream(basin, name).Append(ctx, batch(bodies.Text(1000)))
 				return err
 			})
 		}

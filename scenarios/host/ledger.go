@@ -31,10 +31,11 @@ type ledger struct {
 	lastInstant  core.Ms // the time of the latest recovery
 	slots        int     // replicas that were written with records
 	doomedBasins map[string]bool
-	encrypted    bool                    // see shape
-	edits        map[string][]*edit      // by the key of a name or a basin
-	nonces       map[string][]byte       // the record that each has encrypted
-	drawn        map[string]bool         // see noteDrawn
+	encrypted    bool               // see shape
+	edits        map[string][]*edit // by the key of a name or a basin
+	nonces       map[string][]byte  // the record that each has encrypted
+	drawn        map[string]bool    // see noteDrawn
+	kinds        chunkKinds
 	misplaced    map[uint64]misplacement // by stream; nil: no stream of the run is handed over to another class
 }
 
@@ -94,7 +95,7 @@ func newLedger(s *stores) *ledger {
 	return &ledger{
 		s: s, catalog: catalog{faults: s.faults, rows: map[string][]version{}, toldOf: map[string]moment{}},
 		streams: map[uint64]*journey{}, doomedBasins: map[string]bool{},
-		edits: map[string][]*edit{}, nonces: map[string][]byte{}, drawn: map[string]bool{},
+		edits: map[string][]*edit{}, nonces: map[string][]byte{}, drawn: map[string]bool{}, kinds: newChunkKinds(),
 	}
 }
 
@@ -131,6 +132,7 @@ func (l *ledger) changed(c *world.Change) {
 	if c.Kind == world.RowPut {
 		l.noteStreamRow(c)
 		l.noteMisplaced(c)
+		l.noteWatermark(c)
 	}
 	if l.encrypted {
 		l.judgeSecrecy(c)
@@ -150,6 +152,8 @@ func (l *ledger) changed(c *world.Change) {
 		l.noteAbsorb(c.Key, c.Val)
 	case c.Kind == world.ObjectPut && strings.HasPrefix(c.Key, "chain/"):
 		l.noteSlot(c)
+	case c.Kind == world.ObjectPut && strings.HasPrefix(c.Key, "data/"):
+		l.noteSettled(c)
 	}
 }
 
@@ -182,12 +186,14 @@ func (l *ledger) noteSlot(c *world.Change) {
 	}
 	l.slots += min(tail.Footer.Len(), 1)
 	for _, f := range tail.Footer.Chunks() {
-		if l.noteRecovered(f, c.Object.Body.Read(f.Off, f.Len)) {
+		l.noteKind(f)
+		plain := l.plainChunk(f, c.Object.Body.Read(f.Off, f.Len))
+		if l.noteRecovered(f, plain) {
 			continue
 		}
 		p := place{chain: chain{star, epoch}, first: f.First, at: now()}
 		p.chunk = law.Ack{Stream: f.Stream, First: f.First, Count: f.Count, CRC: f.CRC}
-		stamps, bodies := l.decodeChunk(f.Stream, c.Object.Body.Read(f.Off, f.Len))
+		stamps, bodies := l.decodeChunk(f.Stream, plain)
 		for i, body := range bodies {
 			_, text, marked := bytes.Cut(body, []byte(mark))
 			if !marked {
@@ -298,6 +304,7 @@ func (l *ledger) tell(c law.Change) {
 // follow judges a metastore that replaces the last: it has every change that clients may have seen.
 func (l *ledger) follow(meta *world.Meta) {
 	for id, j := range l.streams {
+		l.reaches(restoreCompressed, l.kinds.compressed[id] != nil && l.lives(id))
 		seen := len(j.answers) > 0 && id != 0 // Stream 0 has the refusals that created no stream.
 		if lives := l.lives(id); j.deleted && lives || seen && !j.doomed && !lives {
 			l.sayf("stream %d exists: %v; its client was told otherwise", id, lives)

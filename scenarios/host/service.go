@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"nova/internal/testkit/bodies"
 	"nova/prod/s2"
 )
 
@@ -57,12 +58,14 @@ func (u *user) probe(t *topic, at *node, within time.Duration) error {
 	return nil
 }
 
-// plainBatch notes a batch without conditions or commands in the ledger.
+// plainBatch notes a batch without conditions or commands in the ledger. Its bodies do not compress.
 func (u *user) plainBatch(records, bytesEach int) (b *sentBatch) {
 	in := s2.AppendInput{Records: make([]s2.AppendRecord, records)}
-	for i := range in.Records {
-		in.Records[i].Body = fmt.Appendf(nil, "%*s", bytesEach, "x")
-	}
-	u.r.s.locked(func() { b = u.r.told.sends(in, nil) })
+	u.r.s.locked(func() {
+		for i := range in.Records {
+			in.Records[i].Body = []byte(bodies.NumberedText(uint64(len(u.r.told.batches)*s2.MaxBatchRecords+i), max(bytesEach, 1)))
+		}
+		b = u.r.told.sends(in, nil)
+	})
 	return b
 }

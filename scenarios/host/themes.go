@@ -1,7 +1,6 @@
 package host
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"nova/core/keys"
+	"nova/internal/testkit/bodies"
 	"nova/prod/s2"
 )
 
@@ -232,7 +232,11 @@ func (u *user) touchLimits([]*topic) {
 		for _, r := range b.Records {
 			metered -= meteredSize(r.Record)
 		}
-		b.Records[0].Body = append(b.Records[0].Body, bytes.Repeat([]byte("x"), metered)...)
+		filling := strings.Repeat("x", metered)
+		if b.id%2 == 0 { // The largest batches are stored in both forms.
+			filling = bodies.NumberedText(b.id, metered)
+		}
+		b.Records[0].Body = append(b.Records[0].Body, filling...)
 		return b
 	}
 	fence := func(n int) *sentBatch {
