@@ -3,10 +3,10 @@
 package bench
 
 import (
-	"crypto/rand"
 	"testing"
 	"time"
 
+	"nova/internal/loadgen"
 	"nova/prod/client"
 	"nova/prod/s2"
 )
@@ -26,12 +26,10 @@ func BenchmarkEncryptedBulk(b *testing.B) {
 		b.Fatal(err)
 	}
 	const total, turns = 64 * mib, 9
-	body := make([]byte, 4*kib)
-	_, _ = rand.Read(body) // It never fails.
 	bulk := func(to *client.Stream) time.Duration {
 		begun, w := time.Now(), to.Writer(b.Context())
-		for range total / len(body) {
-			if err := w.Add(client.Bytes(body)); err != nil {
+		for i := range total / (4 * kib) {
+			if err := w.Add(client.Bytes(loadgen.Event(i, 4*kib))); err != nil {
 				b.Fatal(err)
 			}
 		}

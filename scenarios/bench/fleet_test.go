@@ -7,11 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"nova/internal/loadgen"
 	"nova/internal/testkit/novabin"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -85,13 +84,22 @@ func (w *readWorkload) write(b *testing.B, nova novabin.Binary) (*fleet.Process,
 	star := f.Star(nova, "star", flags...)
 	stream := f.Client(time.Minute, star).Stream(client.DefaultBasin, "read")
 	check(b, stream.Create(b.Context(), s2.StreamConfig{}))
-	batch := client.Batch{Records: slices.Repeat([]client.Record{client.Text(strings.Repeat("x", w.size))}, w.batch)}
+	batch := client.Batch{Records: events(w.batch, w.size)}
 	for range w.appends {
 		_, err := stream.Append(b.Context(), batch)
 		check(b, err)
 	}
 	time.Sleep(w.linger * 3 / 2)
 	return star, stream
+}
+
+// events returns records of a size that compress like an application's.
+func events(count, size int) []client.Record {
+	all := make([]client.Record, count)
+	for i := range all {
+		all[i] = client.Bytes(loadgen.Event(i, size))
+	}
+	return all
 }
 
 // BenchmarkFleetReads reads a stream page by page after a restart of its star, and then again. The

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"bytes"
 	"net/http"
 	"slices"
 	"testing"
@@ -9,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"nova/internal/testkit/bodies"
 	"nova/prod/s2"
 	"nova/scenarios/internal/cheapstore"
 	"nova/scenarios/internal/fleet"
@@ -77,15 +77,18 @@ func (s *pacedServer) command(args ...string) {
 
 // appendBulk sends protobuf, as S2's SDKs do, and returns the bytes that were acknowledged.
 func (s *pacedServer) appendBulk(perSecond int, length time.Duration) (float64, time.Duration) {
-	var record s2.AppendRecord
-	record.Body = bytes.Repeat([]byte("x"), 1000)
-	body := string((&s2.AppendInput{Records: slices.Repeat([]s2.AppendRecord{record}, s.records)}).EncodeProto())
+	const size = 1000
+	records := make([]s2.AppendRecord, s.records)
+	for i := range records {
+		records[i].Body = bodies.Random(size) // The rewrites' pace counts stored bytes.
+	}
+	body := string((&s2.AppendInput{Records: records}).EncodeProto())
 	load := appends(s.clients, perSecond, length, func(i int) fleet.Request {
 		return fleet.Request{Method: http.MethodPost, Path: s.bulk.Records(i), Body: body}
 	})
 	load.Protobuf, load.MayBeRefused = true, true
 	timing := offer(s.b, s.server.URL, load)
-	return float64(timing.Requests * s.records * len(record.Body)), timing.Took
+	return float64(timing.Requests * s.records * size), timing.Took
 }
 
 // await returns when a condition holds.

@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"nova/core"
+	"nova/internal/loadgen"
 	"nova/internal/shipped"
 	"nova/internal/testkit/embeddedtest"
 	"nova/prod/api"
@@ -157,9 +158,8 @@ func BenchmarkServe(b *testing.B) {
 			put := time.Since(begun)
 			begun = time.Now()
 			w := s.stream.Writer(b.Context())
-			body := make([]byte, 4*kib)
-			for range total / len(body) {
-				if err := w.Add(client.Bytes(body)); err != nil {
+			for i := range total / (4 * kib) {
+				if err := w.Add(client.Bytes(loadgen.Event(i, 4*kib))); err != nil {
 					b.Fatal(err)
 				}
 			}

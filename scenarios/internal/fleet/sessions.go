@@ -68,19 +68,22 @@ func appendSession(ctx context.Context, over *http.Transport, url string, write 
 
 // Push has one session append batches of one record to the first stream, with 1,000 unanswered at most.
 func (s Streams) Push(url string, size int, length time.Duration) (Timing, error) {
-	frame, err := frameOf(bytes.Repeat([]byte("x"), size))
-	if err != nil {
-		return Timing{}, err
+	frames := make([][]byte, compressedTogether/size+1)
+	for i := range frames {
+		var err error
+		if frames[i], err = frameOf(loadgen.Event(i, size)); err != nil {
+			return Timing{}, err
+		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), length+time.Minute)
 	defer cancel()
 	over, window, began := newHTTP2(), make(chan struct{}, 1000), time.Now()
 	defer over.CloseIdleConnections()
 	acks, err := appendSession(ctx, over, url+"/v1"+s.Records(0), func(to io.Writer) (err error) {
-		for err == nil && time.Since(began) < length {
+		for i := 0; err == nil && time.Since(began) < length; i++ {
 			select {
 			case window <- struct{}{}:
-				_, err = to.Write(frame)
+				_, err = to.Write(frames[i%len(frames)])
 			case <-ctx.Done():
 				err = ctx.Err()
 			}

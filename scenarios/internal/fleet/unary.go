@@ -170,11 +170,26 @@ func (s Streams) FirstAppends() Unary {
 	return Unary{Clients: min(256, s.Count), Count: s.Count, Request: s.Append(1, recordBytes)}
 }
 
-// Append makes requests that append a batch of records of a size.
+// Append makes requests that append a batch of records of a size. They are JSON events.
 func (s Streams) Append(records, size int) func(i int) Request {
-	record := `{"body":"` + strings.Repeat("x", size) + `"}`
-	body := `{"records":[` + strings.Repeat(record+",", records-1) + record + `]}`
+	if records*size < compressedTogether {
+		return func(i int) Request {
+			return Request{http.MethodPost, s.Records(i), batchOfEvents(i*records, records, size)}
+		}
+	}
+	body := batchOfEvents(0, records, size) // To encode each one would take the processor from the server.
 	return func(i int) Request { return Request{http.MethodPost, s.Records(i), body} }
+}
+
+// compressedTogether is the size of a star's blocks. A star gains nothing from bytes that repeat at a greater distance.
+const compressedTogether = 64 << 10
+
+func batchOfEvents(first, records, size int) string {
+	all := make([]string, records)
+	for i := range all {
+		all[i] = `{"body":"` + strings.ReplaceAll(string(loadgen.Event(first+i, size)), `"`, `\"`) + `"}`
+	}
+	return `{"records":[` + strings.Join(all, ",") + `]}`
 }
 
 // Tail is the request for the tail of a stream.
