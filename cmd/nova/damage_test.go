@@ -158,7 +158,7 @@ func TestCopyUnchecked(t *testing.T) {
 		c.await("a slot is large enough for a server-side copy", func() bool {
 			writer := c.stream("logs").Writer(c.Context())
 			for n = c.written["logs"] + 5; c.written["logs"] < n+7; c.written["logs"]++ {
-				c.must(writer.Add(client.Text(bodyOf("logs", c.written["logs"]) + strings.Repeat(" ", 900<<10))))
+				c.must(writer.Add(client.Text(paddedBodyOf("logs", c.written["logs"], 900<<10))))
 			}
 			c.must(writer.Close())
 			slot = c.holders(anySlot, "logs", n)[0]

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
@@ -39,6 +40,7 @@ func costlyRecords() map[string][]client.Record {
 		"headers": {{Record: s2.Record{Headers: slices.Repeat([]s2.Header{{Name: []byte("a")}}, 349_000)}}},
 		"control": filled(1),
 		"invalid": filled(0xff),
+		"random":  {client.Bytes(bodies.Random(s2.MaxBatchSize - 8))}, // The others are stored compressed.
 		"tiny":    make([]client.Record, s2.MaxBatchRecords),
 	}
 }

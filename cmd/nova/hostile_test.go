@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -86,7 +87,7 @@ func TestMemoryIsBounded(t *testing.T) { // alone: its clients leave others litt
 		}
 	}
 	fat, thin := c.Stream(client.DefaultBasin, "fat"), c.Stream(client.DefaultBasin, "thin")
-	line := client.Text(strings.Repeat("a fat line ", 6000))
+	line := client.Text(bodies.Text(66_000))
 	appendFat := func(n int) error {
 		w := fat.Writer(ctx)
 		for range n {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/core"
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/memstores"
 	"nova/prod/cluster"
 	"nova/sim/world"
@@ -111,12 +112,17 @@ func (c *simulated) flip(object string, offset int) (undo func()) {
 }
 
 func (c *simulated) flipRecord(object, stream string, n uint64) (undo func()) {
-	return c.flip(object, strings.Index(c.content(object), bodyOf(stream, n))+1)
+	c.Helper()
+	at := strings.Index(c.content(object), bodyOf(stream, n))
+	if at < 0 {
+		c.Fatalf("%s lacks %s, or has it compressed", object, bodyOf(stream, n))
+	}
+	return c.flip(object, at+1)
 }
 
 // holders returns the objects of the home that match a pattern and have a record.
 func (c *simulated) holders(pattern, stream string, n uint64) []string {
-	return slices.DeleteFunc(c.objects(pattern), func(object string) bool { return !strings.Contains(c.content(object), bodyOf(stream, n)) })
+	return slices.DeleteFunc(c.objects(pattern), func(object string) bool { return !bodies.Contain(c.content(object), bodyOf(stream, n)) })
 }
 
 // settled waits until only one settled object has a record, and no slot, and returns that object.

@@ -11,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/keys"
 	"nova/core/serve"
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/clustertest"
 	"nova/prod/admin"
 	"nova/prod/admin/verify"
@@ -103,7 +104,7 @@ func testRecordsComeBackInOrder(t *testing.T) {
 					return
 				}
 			}
-			last, err := a.Add(ctx, star.Bodies(make([]byte, 1<<20))) // larger than any slot
+			last, err := a.Add(ctx, star.Bodies(bodies.Random(1<<20))) // larger than any slot
 			if err != nil {
 				t.Error(err)
 				return

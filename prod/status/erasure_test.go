@@ -10,6 +10,7 @@ import (
 	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/human"
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/api/unfinished"
 	"nova/prod/auditor"
@@ -24,7 +25,7 @@ func (b *bench) hasBytes(text string) (has bool) {
 	b.stores.Locked(func() {
 		for _, bucket := range b.stores.World.Buckets() {
 			for i := range bucket.Len() {
-				has = has || strings.Contains(bucket.Object(i).Body.Read(0, bucket.Object(i).Size()), text)
+				has = has || bodies.Contain(bucket.Object(i).Body.Read(0, bucket.Object(i).Size()), text)
 			}
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"nova/core"
 	"nova/core/keys"
+	"nova/internal/testkit/bodies"
 	"nova/prod/access/tenant"
 	"nova/prod/star"
 )
@@ -58,7 +59,7 @@ func TestTheLargestStreamsAndTheBusiestTenantsAreNamed(t *testing.T) {
 func TestADeletedStreamIsNotBothLiveAndGarbage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t)
-		b.delete(b.append("deleted", strings.Repeat("x", 50_000)))
+		b.delete(b.append("deleted", bodies.Text(50_000)))
 		for shard := range b.config.Dials.Shards { // The rewrite has found nothing to copy, and the teardown is yet to come.
 			from, end := keys.MarkersRange(keys.Denorm, shard)
 			_, err := b.cluster.Rows(b.ctx, 0, from, end, func(r core.Row) error { b.put(core.Del(r.Key)); return nil })

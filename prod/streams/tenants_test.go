@@ -105,9 +105,15 @@ func TestStoredBytesOutlastARestartAndGoWithADeletion(t *testing.T) {
 
 func TestARewriteLeavesATenantsStoredBytesAlone(t *testing.T) {
 	tier.Long(t)
+	t.Run("plain", func(t *testing.T) { rewriteLeavesStoredBytesAlone(t, 300, `{"records":[{"body":"word"}]}`, 13) })
+	t.Run("compressed", func(t *testing.T) { rewriteLeavesStoredBytesAlone(t, 30, batchOfSize(5000), 5010) })
+}
+
+// rewriteLeavesStoredBytesAlone appends a batch whose chunk has so many plain bytes.
+func rewriteLeavesStoredBytesAlone(t *testing.T, appends int, batch string, encoded int64) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSecured(t, func(d *core.Dials) { d.Linger[core.Standard], d.AgeCap[core.Standard] = 40_000, 40_000 })
-		s.restartFront(api.TenantLimits{StoredBytes: 10 << 10})
+		s.restartFront(api.TenantLimits{StoredBytes: 2 * int64(appends) * encoded})
 		auditor, err := auditor.Start(s.cluster, auditor.Config{ID: "auditor"})
 		if err != nil {
 			t.Fatal(err)
@@ -115,9 +121,8 @@ func TestARewriteLeavesATenantsStoredBytesAlone(t *testing.T) {
 		defer auditor.Kill()
 		token := s.issueFor("acme")
 		s.expect(token, "PUT /streams/acme", "", 201, "")
-		const appends, word, encoded = 300, `{"records":[{"body":"word"}]}`, 13
 		for range appends {
-			s.expect(token, "POST /streams/acme/records", word, 200, "")
+			s.expect(token, "POST /streams/acme/records", batch, 200, "")
 		}
 		for _, waits := range []bool{true, false} {
 			time.Sleep(map[bool]time.Duration{true: 6 * time.Second, false: 2 * time.Minute}[waits])
@@ -128,11 +133,11 @@ func TestARewriteLeavesATenantsStoredBytesAlone(t *testing.T) {
 			}
 			ofTenant, err := usage.MeasureTenant(t.Context(), s.cluster, tenant.ID{Basin: basinName, Stream: "acme"})
 			basins, failed := usage.Measure(t.Context(), s.cluster)
-			if ofTenant != appends*encoded || basins.Bytes[basinName] != ofTenant || errors.Join(err, failed) != nil {
+			if ofTenant != int64(appends)*encoded || basins.Bytes[basinName] != ofTenant || errors.Join(err, failed) != nil {
 				t.Errorf("records wait: %v; the tenant stores %d bytes, and the basin %d: %v, %v", waits, ofTenant, basins.Bytes[basinName], err, failed)
 			}
 		}
-		s.expect(token, "POST /streams/acme/records", word, 200, "")
+		s.expect(token, "POST /streams/acme/records", batch, 200, "")
 	})
 }
 

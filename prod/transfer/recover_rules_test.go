@@ -12,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/backup"
 	"nova/core/keys"
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/auditor"
 	"nova/prod/client"
@@ -252,7 +253,7 @@ func (d smallDisk) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestARecoveryNeedsRoomAndWaitsForIt(t *testing.T) {
 	tier.Long(t)
 	inBubble(t, func(c *testCluster) {
-		body := strings.Repeat("x", 10_000)
+		body := bodies.Text(10_000)
 		c.fill(orders, body)
 		at := c.remove(orders)
 		run := func(disk smallDisk) (*attempt, error) {

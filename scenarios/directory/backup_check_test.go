@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
@@ -179,7 +180,7 @@ func TestACopyThatFillsItsDisk(t *testing.T) {
 	tier.Soak(t)
 	r := newDisk(t, 16, 2000)
 	server := r.start(r.server("data", localDials))
-	mib := client.Batch{Records: []client.Record{client.Bytes(make([]byte, 1<<20-100))}}
+	mib := client.Batch{Records: []client.Record{client.Bytes(bodies.Random(1<<20 - 100))}}
 	fill := func(name string) {
 		s := r.client(server).Stream(client.DefaultBasin, name)
 		must(t, s.Create(t.Context(), s2.StreamConfig{}))

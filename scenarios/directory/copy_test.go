@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"nova/internal/child"
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -275,7 +276,10 @@ func TestACopyOfAGiBNeedsLittleMemory(t *testing.T) {
 	source, target := r.start(r.server("source")), r.start(r.server("target"))
 	c := r.client(source)
 	must(t, c.CreateBasin(t.Context(), basin, s2.BasinConfig{}))
-	batch := slices.Repeat([]client.Record{client.Bytes(make([]byte, 4096-8))}, 256)
+	batch := make([]client.Record, 256)
+	for i := range batch {
+		batch[i] = client.Bytes(bodies.Random(4096 - 8))
+	}
 	eachStream(t, streams, func(ctx context.Context, _ int, name string) error {
 		return of(slices.Repeat([][]client.Record{batch}, 1024/streams)...).make(ctx, c.Stream(basin, name))
 	})

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -140,7 +141,7 @@ func (r *rig) appendUntilFull(server *fleet.Process, recordBytes int) (streams [
 		} else {
 			r.t.Fatal(err)
 		}
-		if _, err = s.Append(ctx, client.Batch{Records: []client.Record{client.Bytes(make([]byte, recordBytes))}}); err == nil {
+		if _, err = s.Append(ctx, client.Batch{Records: []client.Record{client.Bytes(bodies.Random(recordBytes))}}); err == nil {
 			lastTaken = time.Now()
 			continue
 		}

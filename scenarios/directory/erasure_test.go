@@ -26,6 +26,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -119,7 +120,7 @@ func (e *erasing) awaitGone(proof []string) {
 	await(e.t, "nova why says gone", func() bool { time.Sleep(time.Second / 4); return e.state(proof) == s2.ErasureGone })
 }
 
-// filesWith is grep -rl.
+// filesWith is grep -rl, and also searches compressed chunks.
 func filesWith(t testing.TB, marker string, folders ...string) (found []string) {
 	for _, folder := range folders {
 		must(t, filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
@@ -127,7 +128,7 @@ func filesWith(t testing.TB, marker string, folders ...string) (found []string) 
 			if err == nil && entry.Type().IsRegular() {
 				content, err = os.ReadFile(path)
 			}
-			if bytes.Contains(content, []byte(marker)) {
+			if bodies.Contain(string(content), marker) {
 				found = append(found, path)
 			}
 			if errors.Is(err, fs.ErrNotExist) { // The server has just deleted it.

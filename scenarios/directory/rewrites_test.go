@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -20,7 +21,7 @@ func TestManyRewritesOfOneStream(t *testing.T) {
 	server := r.start(r.server("data", "--denorm-age-cap", "100ms", "--denorm-linger", "100ms", "--undo-window", "1h"))
 	stream := r.client(server).Stream(client.DefaultBasin, "log")
 	must(t, stream.Create(t.Context(), s2.StreamConfig{}))
-	body := func(n int) []byte { return bytes.Repeat([]byte{byte(n)}, recordBytes) }
+	body := func(n int) []byte { return bodies.Numbered(uint64(n), recordBytes) }
 	for n := range rewrites {
 		_, err := stream.Append(t.Context(), client.Batch{Records: []client.Record{client.Bytes(body(n))}})
 		must(t, err)

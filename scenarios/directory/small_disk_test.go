@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
 	"nova/prod/s2"
@@ -68,7 +69,7 @@ func createLongName(ctx context.Context, c *client.Client) error {
 }
 
 func appendMegabyte(ctx context.Context, c *client.Client) error {
-	_, err := c.Stream(client.DefaultBasin, "bulk").Append(ctx, client.Batch{Records: []client.Record{client.Bytes(make([]byte, 1_000_000))}})
+	_, err := c.Stream(client.DefaultBasin, "bulk").Append(ctx, client.Batch{Records: []client.Record{client.Bytes(bodies.Random(1_000_000))}})
 	return err
 }
 

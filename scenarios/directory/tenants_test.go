@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"nova/internal/testkit/bodies"
 	"nova/prod/client"
 	"nova/prod/s2"
 	"nova/scenarios/internal/fleet"
@@ -62,6 +63,6 @@ func (t *tenant) create(ctx context.Context) error {
 }
 
 func (t *tenant) appender(size int) func(context.Context) error {
-	batch := (&s2.AppendInput{Records: []s2.AppendRecord{{Record: s2.Record{Body: make([]byte, size)}}}}).EncodeProto()
+	batch := (&s2.AppendInput{Records: []s2.AppendRecord{{Record: s2.Record{Body: bodies.Random(size)}}}}).EncodeProto()
 	return func(ctx context.Context) error { return t.post(ctx, "/1/records", s2.Protobuf, bytes.NewReader(batch)) }
 }

@@ -3,7 +3,6 @@ package servercmd
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -12,6 +11,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/keys"
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/loads"
 	"nova/internal/testkit/tier"
 	"nova/prod/admin"
@@ -109,7 +109,7 @@ func (l limitedLoad) rewrite(t *testing.T) {
 	a := newAgedServer(t, flags, 1)
 	appendToAll := func(records, bytes int) {
 		for i := range l.streams * records {
-			_, err := a.append(fmt.Sprint("s", i%l.streams), strings.Repeat("x", bytes))
+			_, err := a.append(fmt.Sprint("s", i%l.streams), bodies.Text(bytes))
 			a.must(err)
 		}
 		time.Sleep(time.Minute)
@@ -231,7 +231,7 @@ func (s loadedServer) request(step *loads.Step, stream *loads.Stream) (err error
 			}
 		}
 	default:
-		_, err = s.append(stream.Name, strings.Repeat("x", int(stream.RecordBytes)))
+		_, err = s.append(stream.Name, bodies.Text(int(stream.RecordBytes)))
 	}
 	return err
 }

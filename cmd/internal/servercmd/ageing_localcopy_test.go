@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"nova/core/keys"
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/s2"
 )
@@ -38,7 +39,7 @@ func (f *stagingFile) with(use func(file []byte)) {
 }
 
 func (f *stagingFile) has(text string) (found bool) {
-	f.with(func(file []byte) { found = bytes.Contains(file, []byte(text)) })
+	f.with(func(file []byte) { found = bodies.Contain(string(file), text) })
 	return found
 }
 

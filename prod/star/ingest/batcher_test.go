@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -13,6 +12,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/internal/testkit/bodies"
 	"nova/prod/s2"
 	"nova/prod/star/records"
 )
@@ -166,7 +166,7 @@ func TestASessionAloneHasSeveralSlotsOnTheirWay(t *testing.T) {
 		begun, of := time.Now(), session{number: 1}
 		var all []*Pending
 		for range 8 {
-			p, err := b.add(t.Context(), &of, 1, texts(strings.Repeat("x", 9<<10)))
+			p, err := b.add(t.Context(), &of, 1, texts(bodies.Text(9<<10)))
 			if err != nil {
 				break
 			}
@@ -251,7 +251,7 @@ func TestTheBatcherIsBounded(t *testing.T) {
 		var err error
 		n := 0
 		for ; err == nil && n < 100; n++ {
-			_, err = b.append(ctx, uint64(n), strings.Repeat("x", 512))
+			_, err = b.append(ctx, uint64(n), bodies.Text(512))
 		}
 		if !errors.Is(err, context.DeadlineExceeded) || n < 4 || n > 12 {
 			t.Errorf("%d appends of 512 bytes were taken into 4 KiB: %v", n, err)
@@ -264,7 +264,7 @@ func TestStreamsFillASlotOnlyUpToItsSize(t *testing.T) {
 		s, b := batcherOn(t, BatchLimits{Slot: 2500, Flying: 1})
 		s.latency = 20 * time.Millisecond
 		for stream := range uint64(7) {
-			mustAppend(t, b, 1+stream, strings.Repeat("x", 1000))
+			mustAppend(t, b, 1+stream, bodies.Text(1000))
 		}
 		time.Sleep(time.Second)
 		s.mu.Lock()

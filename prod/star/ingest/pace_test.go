@@ -2,11 +2,12 @@ package ingest
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"nova/internal/testkit/bodies"
 )
 
 const putLatency = 30 * time.Millisecond
@@ -76,7 +77,7 @@ func TestFullSlotsOfSeveralSessionsGoAbreast(t *testing.T) {
 		s.latency = putLatency
 		writers := []*Appender{b.Appender(1), b.Appender(1)}
 		for i := range 4 {
-			if _, err := writers[i%2].Add(t.Context(), texts(strings.Repeat("x", 1<<10))); err != nil {
+			if _, err := writers[i%2].Add(t.Context(), texts(bodies.Text(1<<10))); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -94,7 +95,7 @@ func TestSlotsOfLargeAppendsArePaced(t *testing.T) {
 		s, b := batcherOn(t, BatchLimits{Slot: 40_000})
 		s.latency = putLatency
 		for i := range uint64(1000) { // Twelve full slots a second, for two seconds.
-			mustAppend(t, b, i%100, strings.Repeat("x", 1000))
+			mustAppend(t, b, i%100, bodies.Text(1000))
 			time.Sleep(2 * time.Millisecond)
 		}
 		time.Sleep(time.Second)

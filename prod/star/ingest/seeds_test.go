@@ -14,6 +14,7 @@ import (
 	"nova/core"
 	"nova/core/format"
 	"nova/core/serve"
+	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/steptest"
 	"nova/prod/access/tenant"
 	"nova/prod/budget"
@@ -131,7 +132,12 @@ func (s *seed) wakeWaiters() {
 func (s *seed) pickStream() uint64 { return uint64(s.Below("stream", len(s.streams))) }
 
 func (s *seed) drawBatch(m *modelStream) Batch {
-	b := texts([]string{fmt.Sprintf("%-*d", steptest.Pick(s.Case, "bytes", 4, 60, 400), len(s.batches)), "more"}[:1+s.Below("more", 2)]...)
+	size := steptest.Pick(s.Case, "bytes", 4, 60, 400)
+	body := fmt.Sprintf("%-*d", size, len(s.batches))
+	if len(s.batches)%2 == 0 { // Half of the bodies do not compress, and so can make a large chunk.
+		body = body[:4] + bodies.NumberedText(uint64(len(s.batches)), size-4)
+	}
+	b := texts([]string{body, "more"}[:1+s.Below("more", 2)]...)
 	switch steptest.Pick(s.Case, "with", "", "", "", "", "", "", "token", "next", "fence", "trim", "skip") {
 	case "token":
 		b.Condition = serve.Condition{HasToken: true, Token: m.token}
@@ -368,7 +374,8 @@ func (s *seed) checkChunk(m *modelStream, c *RecentChunk) {
 		}
 		return nil
 	})
-	if err != nil || format.CRC(stored) != x.CRC || c.Bytes != nil && !bytes.Equal(c.Bytes, stored) {
+	keepsOtherBytes := c.Bytes != nil && (int64(len(c.Bytes)) != x.PlainLen() || !bytes.Equal(records.Compress(c.Bytes, uint32(x.Count)), stored))
+	if err != nil || format.CRC(stored) != x.CRC || keepsOtherBytes {
 		s.Fatalf("%+v is not what its slot holds: %v", x, err)
 	}
 }

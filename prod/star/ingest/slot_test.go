@@ -2,12 +2,12 @@ package ingest
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"nova/internal/shipped"
+	"nova/internal/testkit/bodies"
 )
 
 func TestSmallAppendsJoinAFullSlot(t *testing.T) {
@@ -42,7 +42,7 @@ func TestAFlightIsKeptForSmallAppends(t *testing.T) {
 		}
 		small()
 		for i := range uint64(200) {
-			mustAppend(t, b, i, strings.Repeat("x", 1<<10))
+			mustAppend(t, b, i, bodies.Text(1<<10))
 		}
 		time.Sleep(time.Millisecond)
 		if took := small(); took != putLatency {

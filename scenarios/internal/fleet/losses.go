@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 
+	"nova/internal/testkit/bodies"
 	"nova/prod/client"
 )
 
@@ -25,6 +26,7 @@ var loadRecord = regexp.MustCompile(fmt.Sprintf("0{%d}[1-9][0-9]*", recordBytes-
 
 // AppendsIn returns the numbers of the appends whose records some bytes hold, except the first.
 func AppendsIn(content []byte) (appends []int) {
+	content = []byte(bodies.Expanded(string(content)))
 	for _, at := range loadRecord.FindAllIndex(content, -1) {
 		begin := at[0]
 		for begin > 0 && content[begin-1] == '0' {
