@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"nova/core"
-	"nova/internal/testkit/bodies"
 	"nova/internal/testkit/tier"
 	"nova/prod/auditor"
 	"nova/prod/client"
@@ -146,7 +145,7 @@ func TestASmallByteBudgetIsEnough(t *testing.T) {
 			t.Error(err)
 		}
 		for range 80 { // no chunk is large enough to be copied inside the store
-			if _, err := s.Append(context.Background(), batch(bodies.Text(600))); err != nil {
+			if _, err := s.Append(context.Background(), batch(strings.Repeat("text ", 120))); err != nil {
 				t.Error(err)
 			}
 		}
