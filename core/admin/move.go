@@ -86,7 +86,11 @@ func (m *move) run(t core.Turn, e *core.Env, from core.Obj, o *RepairOrder, repo
 		case moveCheckTail:
 			r, v = m.calls.One(t, func() core.Op { return core.ReadTail(checked, int64(len(m.tail()))) })
 		case moveCheckChunks:
-			r, v = m.calls.One(t, func() core.Op { return m.fetchNext(checked) })
+			run, chunks := m.nextRun()
+			r, v = m.calls.One(t, func() core.Op { return core.Check(checked, run.Off, run.Len, run.CRC) })
+			if v != core.Working {
+				m.unread = m.unread[chunks:]
+			}
 		case moveReadRef:
 			if o.DryRun {
 				return true
@@ -221,15 +225,14 @@ func (m *move) body(from core.Obj) (body []core.Piece) {
 // fetchBytes is how many bytes of a copy are checked at once, unless one chunk has more.
 const fetchBytes = 8 << 20
 
-// fetchNext reads the next chunks of the copy.
-func (m *move) fetchNext(home core.Obj) core.Op {
-	run := m.unread[0]
-	for m.unread = m.unread[1:]; len(m.unread) > 0; m.unread = m.unread[1:] {
-		c := &m.unread[0]
+// nextRun joins the unread chunks of the copy that are checked next, and counts them.
+func (m *move) nextRun() (run format.Chunk, chunks int) {
+	for run, chunks = m.unread[0], 1; chunks < len(m.unread); chunks++ {
+		c := &m.unread[chunks]
 		if c.Off != run.Off+run.Len || run.Len+c.Len > fetchBytes {
 			break
 		}
 		run.CRC, run.Len = format.CombineCRC(run.CRC, c.CRC, c.Len), run.Len+c.Len
 	}
-	return core.Check(home, run.Off, run.Len, run.CRC)
+	return run, chunks
 }

@@ -157,3 +157,15 @@ func TestRepairArmsAReapCheckForAPartlyDeadObject(t *testing.T) {
 		t.Errorf("%+v, with the markers %q", r, m.Keys("due/"))
 	}
 }
+
+// A reap-check may delete the copy of a dead object while the repair checks it.
+func TestRepairKeepsAnObjectWhoseCopyVanishesDuringItsCheck(t *testing.T) {
+	m := newMisplaced(t)
+	check := core.Check(m.home, 0, 0, 0)
+	m.Deny = func(_ *machinetest.Process, op *core.Op) (core.Outcome, bool) {
+		return core.Absent, op.Kind == check.Kind
+	}
+	if r := m.repair(); r.Moved != 0 || len(r.Named) != 1 || r.Named[0].Why != requestFailed || !m.HasObject(m.from) {
+		t.Errorf("%+v, and %v exist", r, m.Objects(""))
+	}
+}
