@@ -41,7 +41,7 @@ type edit struct {
 }
 
 func (w *writer) newGroup() *group {
-	return &group{writer: w, batch: w.db.pebble.NewIndexedBatch(), known: map[string]stored{}}
+	return &group{writer: w, batch: w.db.pebble.NewIndexedBatch()}
 }
 
 // apply adds a request to the batch, completely or not at all. It reads all that it needs before it writes.
@@ -78,7 +78,10 @@ func isLeased(w core.Write) bool { return w.Verb == core.VPutLeased }
 
 // learn looks up the rows that a transaction names, unless the group knows them.
 func (g *group) learn(txn []core.Write) error {
-	var keys []string
+	if g.known == nil { // Most groups have one transaction.
+		g.known = make(map[string]stored, len(txn))
+	}
+	keys := make([]string, 0, len(txn))
 	for i := range txn {
 		if _, known := g.known[txn[i].Version.Key]; !known && txn[i].Verb != core.VDelRange {
 			keys = append(keys, txn[i].Version.Key)

@@ -31,17 +31,38 @@ func (d *Database) read(ctx context.Context, f func(*view) error) error {
 
 // Get implements meta.Metastore.
 func (d *Database) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
-	replies := slices.Repeat([]core.Reply{{Outcome: core.Absent}}, len(keys))
-	err := d.read(ctx, func(v *view) error {
-		return lookUp(v.snapshot, keys, func(i int, entry []byte) {
-			row := d.rowOf(keys[i], entry)
-			replies[i] = core.Reply{Rev: row.Rev, Val: row.Val}
-		})
+	var replies []core.Reply
+	err := d.read(ctx, func(v *view) (err error) {
+		replies, err = d.get(v, keys)
+		return err
 	})
 	if err != nil {
 		return slices.Repeat([]core.Reply{unknown}, len(keys)), fmt.Errorf("get %d keys: %w", len(keys), err)
 	}
 	return replies, nil
+}
+
+// pair is the result of a Get of two keys. A star confirms each slot and each batch of tails with the same two,
+// and most of these reads find no commit since the last. A view never changes, so it keeps its last pair.
+type pair struct {
+	keys    [2]string
+	replies [2]core.Reply
+}
+
+func (d *Database) get(v *view, keys []string) ([]core.Reply, error) {
+	last := v.lastPair.Load()
+	if last != nil && slices.Equal(last.keys[:], keys) {
+		return slices.Clone(last.replies[:]), nil
+	}
+	replies := slices.Repeat([]core.Reply{{Outcome: core.Absent}}, len(keys))
+	err := lookUp(v.snapshot, keys, func(i int, entry []byte) {
+		row := d.rowOf(keys[i], entry)
+		replies[i] = core.Reply{Rev: row.Rev, Val: row.Val}
+	})
+	if err == nil && len(keys) == 2 {
+		v.lastPair.Store(&pair{[2]string(keys), [2]core.Reply(replies)})
+	}
+	return replies, err
 }
 
 // Scan implements meta.Metastore. Unlike Rows, it does not keep its revision readable.

@@ -3,6 +3,7 @@ package pebble
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -26,6 +27,7 @@ type view struct {
 	snapshot *pebble.Snapshot
 	all      *views
 	holders  int // all.mu guards it
+	lastPair atomic.Pointer[pair]
 }
 
 // views holds the newest view, and the old ones that readers may still ask for.

@@ -105,3 +105,23 @@ func TestCallsAfterCloseAreUnknown(t *testing.T) {
 		t.Errorf("the outcomes are %v, %v and %v", found[0].Outcome, page.Outcome, reply.Outcome)
 	}
 }
+
+func TestARepeatedPairSeesEachCommit(t *testing.T) {
+	db := openForTest(t, vfs.NewMem())
+	expect := func(keys, want [2]string) {
+		t.Helper()
+		for range 3 {
+			replies, err := db.Get(t.Context(), keys[:])
+			check(t, err)
+			if got := [2]string{replies[0].Val, replies[1].Val}; got != want {
+				t.Fatalf("%q are %q, want %q", keys, got, want)
+			}
+			clear(replies) // They belong to the caller.
+		}
+	}
+	mustCommit(t, db, core.Put("a", "1"))
+	expect([2]string{"a", "b"}, [2]string{"1", ""})
+	expect([2]string{"b", "a"}, [2]string{"", "1"})
+	mustCommit(t, db, core.Del("a"), core.Put("b", "2"))
+	expect([2]string{"b", "a"}, [2]string{"2", ""})
+}
