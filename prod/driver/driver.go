@@ -125,11 +125,12 @@ func (d *Driver) RunGuarded(ctx context.Context, m core.Machine, w Witness, g Gu
 	if err := r.takeTurn(r.exchange.Start(), true, &effects); err != nil {
 		return err
 	}
+	var ev core.Event // One serves all turns, since the guard's pointer moves it to the heap.
 	for !r.done {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("run the machine: dropped with %d effects in flight: %w", len(r.pending), context.Cause(ctx))
-		case ev := <-r.events:
+		case ev = <-r.events:
 			if ctx.Err() != nil { // A dropped machine takes no further turn.
 				continue
 			}
@@ -157,13 +158,14 @@ func (r *machineRun) takeTurn(t core.Turn, first bool, effects *sync.WaitGroup) 
 	if !r.exchange.Consumed() {
 		return fmt.Errorf("%w: the reply at %s found no call: a branch was dropped in flight", ErrBrokenMachine, r.exchange.Event.Path)
 	}
-	for _, e := range r.exchange.Effects {
+	for i := range r.exchange.Effects {
+		e := &r.exchange.Effects[i]
 		if k, ok := r.pending[e.Path]; ok {
 			return fmt.Errorf("%w: %s and %s are both in flight at %s", ErrBrokenMachine, k, e.Op.Kind, e.Path)
 		}
 		r.pending[e.Path] = e.Op.Kind
-		if !r.withhold(&e, effects) && !r.answerAtOnce(&e, effects) {
-			r.startEffect(e, effects)
+		if !r.withhold(e, effects) && !r.answerAtOnce(e, effects) {
+			r.startEffect(*e, effects)
 		}
 	}
 	r.driver.flushGets()
@@ -187,9 +189,9 @@ func (r *machineRun) startEffect(e core.Effect, effects *sync.WaitGroup) {
 		})
 		return
 	}
-	sent, op := time.Now(), e.Op
+	sent, op := time.Now(), &e.Op
 	if op.Kind == core.KWait {
-		op = withDuration(op, r.exchange.Now)
+		op = new(withDuration(e.Op, r.exchange.Now))
 	}
 	r.driver.startOp(r.contextOf(&e), op, effects, func(reply core.Reply) {
 		if r.driver.options.OnAnswer != nil {
@@ -260,7 +262,7 @@ func (d *Driver) Do(ctx context.Context, op core.Op) core.Reply {
 	if op.Kind == core.KWait {
 		op = withDuration(op, d.options.Now())
 	}
-	d.startOp(ctx, op, new(sync.WaitGroup), func(r core.Reply) { done <- r })
+	d.startOp(ctx, &op, new(sync.WaitGroup), func(r core.Reply) { done <- r })
 	d.flushGets()
 	select {
 	case r := <-done:
@@ -272,15 +274,15 @@ func (d *Driver) Do(ctx context.Context, op core.Op) core.Reply {
 
 // startOp performs op in the background and calls answer exactly once, from another
 // goroutine. Point reads and deletes go into batches; every other operation runs in
-// wg and ends soon after ctx.
-func (d *Driver) startOp(ctx context.Context, op core.Op, wg *sync.WaitGroup, answer func(core.Reply)) {
+// wg and ends soon after ctx. Nobody may change op meanwhile.
+func (d *Driver) startOp(ctx context.Context, op *core.Op, wg *sync.WaitGroup, answer func(core.Reply)) {
 	switch intercepted := d.options.Interceptor != nil; {
 	case op.Store != "" && d.options.Retired(op.Store):
-		wg.Go(func() { answer(core.RetiredReply(&op)) })
+		wg.Go(func() { answer(core.RetiredReply(op)) })
 	case op.Kind == core.KGet:
 		request := keyRequest{ctx: ctx, key: op.Key, answer: answer}
 		if intercepted {
-			request.answer = d.interceptGet(ctx, op, answer)
+			request.answer = d.interceptGet(ctx, *op, answer)
 		}
 		if j := d.joinerOf(ctx); j != nil {
 			j.get(request)
@@ -288,15 +290,15 @@ func (d *Driver) startOp(ctx context.Context, op core.Op, wg *sync.WaitGroup, an
 		}
 		d.batcherFor(op.Key).add(request)
 	case intercepted:
-		wg.Go(func() { answer(d.intercept(ctx, op)) })
+		wg.Go(func() { answer(d.intercept(ctx, *op)) })
 	case op.Kind == core.KDelete:
 		if s, ok := d.stores[op.Store]; ok {
 			s.deletes.add(keyRequest{ctx: ctx, key: op.Key, answer: answer})
 			return
 		}
-		wg.Go(func() { answer(d.refuseMissingStore(&op)) })
+		wg.Go(func() { answer(d.refuseMissingStore(op)) })
 	default:
-		wg.Go(func() { answer(d.perform(ctx, &op)) })
+		wg.Go(func() { answer(d.perform(ctx, op)) })
 	}
 }
 
