@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 )
 
 // read is one try to answer with records: a batch, events, frames or lines.
-func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) (forward.Rest, error) {
+func (h *handler) read(w http.ResponseWriter, r *http.Request, query url.Values, try resolve.Try) (forward.Rest, error) {
 	q, err := h.newRequest(r, ToRead, s2.OpRead)
 	if err != nil {
 		return "", err
@@ -27,7 +28,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, try resolve.Try) 
 		return "", err
 	}
 	defer h.Tenants.Close(q.rights.Tenant, tenant.Read)
-	ask, err := s2.ParseRead(r.URL.Query())
+	ask, err := s2.ParseRead(query)
 	if err != nil {
 		return "", err
 	}

@@ -59,14 +59,15 @@ func requestFor(rest forward.Rest, r *http.Request) *http.Request {
 // readAcrossLeaders is read for a stream that may move meanwhile.
 func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) error {
 	var t tries
+	query := r.URL.Query() // of r, which each try may replace
 	e, err := s2.AnswerEncoding(r.Header)
 	if err != nil || forward.IsForwarded(r) {
-		_, err = h.read(w, r, t.begin(r))
+		_, err = h.read(w, r, query, t.begin(r))
 		return err
 	}
 	out := &readAnswer{continued: continued{ResponseWriter: w}, media: e.Media, whole: true}
 	client := r.Context()
-	if out.mayLast(r) {
+	if out.mayLast(query) {
 		rights, err := h.authorizeRead(r, &t)
 		if err != nil {
 			h.countOutcome(client, t.since, err)
@@ -79,15 +80,17 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 	for ; ; out.nextTry() {
 		began := time.Now()
 		var rest forward.Rest
-		rest, err = h.tryRead(out, r, t.begin(r))
+		rest, err = h.tryRead(out, r, query, t.begin(r))
 		if err = out.failure(err); rest != "" {
 			if string(rest) != r.URL.RawQuery || time.Since(began) > time.Second {
 				t.progressed()
 			}
 			r = requestFor(rest, r)
+			query = r.URL.Query()
 		}
 		if out.cut && out.single() { // It may wait one more second, and so end without an error.
-			r, out.cut = withShortWait(r), false
+			query.Set("wait", "1")
+			r, out.cut = withQuery(query, r), false
 			t.progressed()
 			continue
 		}
@@ -101,7 +104,7 @@ func (h *handler) readAcrossLeaders(w http.ResponseWriter, r *http.Request) erro
 	if why := lapsed(r.Context()); why != nil && err != nil {
 		err = why
 	}
-	if err == nil || (!r.URL.Query().Has("wait") && out.status == 0) {
+	if err == nil || (!query.Has("wait") && out.status == 0) {
 		h.countOutcome(client, t.since, err)
 	}
 	if err == nil || out.status == 0 {
@@ -126,9 +129,7 @@ func (h *handler) authorizeRead(r *http.Request, t *tries) (Rights, error) {
 	}
 }
 
-func withShortWait(r *http.Request) *http.Request {
-	query := r.URL.Query()
-	query.Set("wait", "1")
+func withQuery(query url.Values, r *http.Request) *http.Request {
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = query.Encode()
 	return r
@@ -136,9 +137,9 @@ func withShortWait(r *http.Request) *http.Request {
 
 // tryRead is one try. Soon after the process begins to end, it cuts a read that may go on for long: a
 // leader elsewhere knows nothing of that end.
-func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) (forward.Rest, error) {
-	if !out.mayLast(r) {
-		return h.read(out, r, try)
+func (h *handler) tryRead(out *readAnswer, r *http.Request, query url.Values, try resolve.Try) (forward.Rest, error) {
+	if !out.mayLast(query) {
+		return h.read(out, r, query, try)
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	forget := duplex.OnEnd(h.Ending, func() {
@@ -151,7 +152,7 @@ func (h *handler) tryRead(out *readAnswer, r *http.Request, try resolve.Try) (fo
 	defer out.outlastAbort()
 	defer forget()
 	defer cancel()
-	return h.read(out, r.WithContext(ctx), try)
+	return h.read(out, r.WithContext(ctx), query, try)
 }
 
 // readAnswer is the answer to a read, which can be cut between two frames or events.
@@ -169,11 +170,14 @@ type readAnswer struct {
 func (a *readAnswer) single() bool { return a.media == s2.JSON || a.media == s2.Protobuf }
 
 // mayLast reports whether a read may go on for more than a second.
-func (a *readAnswer) mayLast(r *http.Request) bool {
+func (a *readAnswer) mayLast(query url.Values) bool {
 	if !a.single() {
 		return true
 	}
-	ask, _ := s2.ParseRead(r.URL.Query()) // The try reports a bad query.
+	if !query.Has("wait") {
+		return false
+	}
+	ask, _ := s2.ParseRead(query) // The try reports a bad query.
 	return ask.Wait != nil && *ask.Wait > time.Second
 }
 
