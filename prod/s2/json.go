@@ -163,8 +163,12 @@ func decodeKnown(text []byte, request interface{ Check() error }) error {
 	if err := decodeOne(text, request, JSONOptions); err != nil {
 		return err
 	}
+	encoded := encodeJSON(request)
+	if bytes.Equal(encoded, text) { // Nothing is lost, as with most creates.
+		return nil
+	}
 	var sent, kept any
-	if err := errors.Join(json.Unmarshal(withoutBOM(text), &sent), json.Unmarshal(encodeJSON(request), &kept)); err != nil {
+	if err := errors.Join(json.Unmarshal(withoutBOM(text), &sent), json.Unmarshal(encoded, &kept)); err != nil {
 		return err
 	}
 	if field := lostField(sent, kept); field != "" {
