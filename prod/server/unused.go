@@ -15,6 +15,9 @@ type unusedConnections struct {
 }
 
 func (u *unusedConnections) track(c net.Conn, state http.ConnState) {
+	if state == http.StateIdle { // It was active before.
+		return
+	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if delete(u.all, c); state == http.StateNew {
