@@ -164,8 +164,8 @@ func decodeKnown(text []byte, request interface{ Check() error }) error {
 		return err
 	}
 	encoded := encodeJSON(request)
-	if bytes.Equal(encoded, text) { // Nothing is lost, as with most creates.
-		return nil
+	if members, ok := bytes.CutSuffix(text, []byte("}")); ok && bytes.HasPrefix(encoded, members) {
+		return nil // All that was sent is kept, as with a create that has only a name.
 	}
 	var sent, kept any
 	if err := errors.Join(json.Unmarshal(withoutBOM(text), &sent), json.Unmarshal(encoded, &kept)); err != nil {

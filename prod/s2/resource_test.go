@@ -24,6 +24,7 @@ func TestWhatCannotBeIsRefused(t *testing.T) {
 		{&CreateStream{}, `{"stream":"a","config":{"timestamping":{"mode":"server"}}}`, CodeInvalid},
 		{&CreateStream{}, `{"stream":"a","config":{"retention":{"age":1}}}`, CodeBadJSON},
 		{&CreateStream{}, `{"stream":"a","config":{"delete_on_empty":{"min_age_secs":-1}}}`, CodeBadJSON},
+		{&CreateStream{}, `{"stream":"a","x":1}`, CodeBadJSON},
 		{&CreateStream{}, `{"stream":"a"`, CodeBadJSON},
 		{&CreateStream{}, `{"stream":"a","x":` + strings.Repeat(`[`, 5000) + strings.Repeat(`]`, 5000) + `}`, CodeInvalid},
 		{&CreateBasin{}, `{"basin":"short"}`, CodeInvalid},
