@@ -19,7 +19,7 @@ func (s *Service) Resolve(ctx context.Context, q resolve.Request) (api.Stream, *
 	arrived := time.Now()
 	open, err := s.findAndOpen(ctx, &q)
 	if to, ok := errors.AsType[elsewhere](err); ok {
-		return nil, (*resolve.Destination)(&to), nil
+		return nil, new(resolve.Destination(to)), nil
 	}
 	if err != nil {
 		return nil, nil, err
@@ -118,7 +118,10 @@ func (s *Service) openKnownToAppend(ctx context.Context, q *resolve.Request, k *
 		return nil, errReadRows
 	}
 	open, err := s.open(ctx, q, k)
-	return open, s.shortcutError(q, k, err)
+	if err != nil {
+		return nil, s.shortcutError(q, k, err)
+	}
+	return open, nil
 }
 
 // knowsTrims reports whether a read may take the records that a star keeps, without reading the stream's
