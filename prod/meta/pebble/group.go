@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"nova/core"
+	"nova/internal/sizes"
 )
 
 // group is the transactions of one commit.
@@ -16,9 +17,7 @@ type group struct {
 	*writer
 	batch   *pebble.Batch
 	changes []change
-
-	known  map[string]stored // the rows that the group has looked up or written
-	buffer []byte
+	buffer  []byte
 }
 
 // stored is what a write must know of the row that it replaces. The zero value is an absent row.
@@ -41,6 +40,9 @@ type edit struct {
 }
 
 func (w *writer) newGroup() *group {
+	if w.known == nil || len(w.known) > sizes.Limit(knownRows, 8) {
+		w.known = map[string]stored{}
+	}
 	return &group{writer: w, batch: w.db.pebble.NewIndexedBatch()}
 }
 
@@ -76,17 +78,16 @@ func (g *group) apply(r *request) answer {
 
 func isLeased(w core.Write) bool { return w.Verb == core.VPutLeased }
 
-// learn looks up the rows that a transaction names, unless the group knows them.
+// learn looks up the rows that a transaction names, unless the writer knows them.
 func (g *group) learn(txn []core.Write) error {
-	if g.known == nil { // Most groups have one transaction.
-		g.known = make(map[string]stored, len(txn))
-	}
 	keys := make([]string, 0, len(txn))
 	for i := range txn {
 		if _, known := g.known[txn[i].Version.Key]; !known && txn[i].Verb != core.VDelRange {
 			keys = append(keys, txn[i].Version.Key)
 		}
 	}
+	slices.Sort(keys)
+	keys = slices.Compact(keys) // Most rows are compared and then put.
 	rows := make([]stored, len(keys))
 	if err := lookUp(g.db.pebble, keys, func(i int, entry []byte) { rows[i] = g.storedOf(entry) }); err != nil {
 		return err

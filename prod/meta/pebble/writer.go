@@ -10,6 +10,10 @@ import (
 // A group takes no further request once it has so many requests, or bytes. Its first request waits for them all.
 const groupRequests, groupBytes = 256, 1 << 20
 
+// knownRows is how many rows the writer may know when a group begins. They take about a megabyte. Many rows are soon
+// written again: the change log deletes its copies, and an absorb follows a claim.
+const knownRows = 8192
+
 // request is a transaction, or the end of a session's lease.
 type request struct {
 	ctx     context.Context
@@ -56,6 +60,9 @@ type writer struct {
 	db      *Database
 	state   state
 	holders map[string]*Session // of the leased rows
+	// known has the rows that were lately looked up or written, and always those of the present group. Nobody else
+	// writes, and a failed commit ends the process, so an entry is never stale.
+	known map[string]stored
 }
 
 func (d *Database) newWriter() (*writer, error) {
