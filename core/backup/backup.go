@@ -19,8 +19,17 @@ const (
 const backupTries = 4
 
 // partBytes is the size at which a part takes no more rows, however large Dials.PartMin and the rows
-// of a page are. With its last row, a part stays far below format.MaxSealed.
-const partBytes = 5 << 20
+// of a page are. With its last row, a part stays far below format.MaxSealed. Each part takes a PUT
+// every five minutes, and a busy server has gigabytes of rows.
+const partBytes = 16 << 20
+
+// fullPart is the size from which a part needs no further page. It shrinks with the simulator's Dials.PartMin.
+func fullPart(d *core.Dials) int64 {
+	if d.PartMin < core.SpecDials().PartMin {
+		return d.PartMin
+	}
+	return partBytes
+}
 
 // pageRows is the limit of a scan over all rows.
 func pageRows(d *core.Dials) int { return 32 * d.ScanPage }
@@ -275,7 +284,7 @@ func (b *Backup) readRows(t core.Turn, e *core.Env) (backupStep, core.Verdict) {
 		}
 	}
 	b.pages = append(slices.Clip(b.pages), rows)
-	if b.from != "" && b.bytes < min(e.Dials.PartMin, partBytes) {
+	if b.from != "" && b.bytes < fullPart(&e.Dials) {
 		return backupReadRows, core.Done
 	}
 	rows = slices.Concat(b.pages...)

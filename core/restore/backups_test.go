@@ -105,7 +105,7 @@ func TestAnyAuditorTakesAnOverdueBackup(t *testing.T) {
 func TestPartsAreSmallWhateverTheDials(t *testing.T) {
 	c := newCluster(t)
 	c.Dials.PartMin = 2 * format.MaxSealed
-	const rows = 12 // of 1 MiB, in one page
+	const rows = 34 // of 1 MiB, in one page
 	for i := range rows {
 		c.Land(core.Txn(core.Put(keys.Basin(strconv.Itoa(i)), strings.Repeat("v", 1<<20))))
 	}

@@ -12,8 +12,9 @@ import (
 	"nova/core/plan"
 )
 
-// loadsAbreast is how many transactions of a part are in flight.
-const loadsAbreast = 16
+// loadsTogether is how many transactions of a part succeed, or are repeated, together. The metastore is idle between
+// two such sets, and fewer share each of its syncs.
+const loadsTogether = 256
 
 // emptyRows deletes what an earlier attempt or a damaged backup has left. Pauses stay: no backup has them.
 func (r *Restore) emptyRows(t core.Turn) core.Verdict {
@@ -39,7 +40,7 @@ func (r *Restore) takePart(d *core.Dials, rows []core.Row, now core.Ms) {
 }
 
 func (r *Restore) loadRows(t core.Turn, e *core.Env) (restoreStep, core.Verdict) {
-	n := min(len(r.writes), e.Dials.Limit(loadsAbreast))
+	n := min(len(r.writes), e.Dials.Limit(loadsTogether))
 	if v := writeAll(t, &r.calls, r.claim.mark, r.writes[:n]); v != core.Done {
 		return 0, v
 	}
