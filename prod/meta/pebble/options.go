@@ -10,6 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
+
+	"nova/internal/sizes"
 )
 
 const (
@@ -46,7 +48,8 @@ func (d *Database) options() *pebble.Options {
 	c := &d.config
 	o := &pebble.Options{
 		FS: d.files(), ErrorIfNotExists: !c.Create, FormatMajorVersion: fileFormat,
-		CacheSize: c.MemoryBytes, MemTableSize: uint64(d.memtableBytes), LBaseMaxBytes: min(baseMemtables*d.memtableBytes, mostBase),
+		CacheSize:    sizes.Limit(c.MemoryBytes, 1), // Without a cache, a seed's failing disk meets every kind of read.
+		MemTableSize: uint64(d.memtableBytes), LBaseMaxBytes: min(baseMemtables*d.memtableBytes, mostBase),
 		MaxOpenFiles: openFiles, MaxManifestFileSize: manifestBytes,
 		Logger: logger{d},
 		EventListener: &pebble.EventListener{
