@@ -100,14 +100,24 @@ func (d *Driver) prepare(ctx context.Context, op *core.Op) *preparedBody {
 	return &preparedBody{unpaid: bytes, buffered: d.isBuffered(op, reads)}
 }
 
+// fetchesAhead is how many fetches a body has begun and not awaited. Each is a goroutine, and hundreds of bodies may
+// need hundreds of slots each.
+const fetchesAhead = 64
+
 // awaitRanges fetches the small ranges of some pieces' slots from one replica. It returns the pieces that need the next.
 func (d *Driver) awaitRanges(ctx context.Context, pieces []*core.Piece, replica int) (left []*core.Piece) {
-	fetched := make([]func(context.Context) bool, len(pieces))
+	var fetched []func(context.Context) bool
+	ahead := fetchesAhead
 	for i, p := range pieces {
-		fetched[i] = d.stage(append([]core.Obj{p.From}, p.Also...)[replica], format.FooterWindow{Off: p.FooterOff, Len: p.FooterLen}, p.Off)
-	}
-	for i, p := range pieces {
-		if !fetched[i](ctx) && replica < len(p.Also) {
+		for _, next := range pieces[len(fetched):min(i+ahead, len(pieces))] {
+			from := append([]core.Obj{next.From}, next.Also...)[replica]
+			fetched = append(fetched, d.stage(from, format.FooterWindow{Off: next.FooterOff, Len: next.FooterLen}, next.Off))
+		}
+		if fetched[i](ctx) {
+			continue
+		}
+		ahead = len(pieces) // If the store hangs, all the others fail together.
+		if replica < len(p.Also) {
 			left = append(left, p)
 		}
 	}
