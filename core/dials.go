@@ -77,8 +77,6 @@ type Dials struct {
 
 	// Extensions of the specification (docs/internals/findings.md). Zero turns off only what a host sets, never a fix.
 	StagedBytes   int64 `json:",omitzero"` // slots that rewrites may count on finding in the fetch cache; an auditor's host sets it, and only then are markers ripened early
-	BusyBytes     int64 `json:",omitzero"` // further room in that cache, only for the chunks of busy streams; 0: they share StagedBytes
-	LocalCopy     bool  `json:",omitzero"` // stars keep a local copy of their slots for readers; an auditor's host sets it
 	SpreadSlots   int   `json:",omitzero"` // a stream with records in this many slots is rewritten after the linger
 	DenseStreams  int   `json:",omitzero"` // after a batch of this many streams, an era takes every ripe marker that follows; a crossing in one leaves its quiet streams alone
 	TailFillFloor int64 `json:",omitzero"` // a tail-fill that copies more merges objects by their size
@@ -100,6 +98,8 @@ type Dials struct {
 	ErasureDelay  Ms    `json:",omitzero"` // --erasure-delay: how long a deletion may wait for a shared round of rewrites; zero: the age cap
 	GCEvery       Ms    `json:",omitzero"` // a stream's trimmed chunks get a GC rewrite once in this time, however small they are
 	ScrubEvery    Ms    `json:",omitzero"` // how often each part of the scrub begins a pass; hosts set it
+	BusyBytes     int64 `json:",omitzero"` // further room in the fetch cache, only for the chunks of busy streams; 0: they share StagedBytes
+	LocalSpread   int   `json:",omitzero"` // further slots over which a stream may be spread, because readers find a local copy of them; an auditor's host sets it
 	// A new dial goes last: journals hold the dials by position.
 }
 
@@ -184,8 +184,8 @@ func (d *Dials) Check() error {
 		return fmt.Errorf("%d shards: 1 to 4096", d.Shards)
 	case d.Pipeline < 1 || d.Pipeline > 64:
 		return fmt.Errorf("pipeline of %d slots: 1 to 64", d.Pipeline)
-	case d.StagedBytes < 0 || d.BusyBytes < 0:
-		return fmt.Errorf("StagedBytes is %d, and BusyBytes %d: give 0 or more", d.StagedBytes, d.BusyBytes)
+	case d.StagedBytes < 0 || d.BusyBytes < 0 || d.LocalSpread < 0:
+		return fmt.Errorf("StagedBytes is %d, BusyBytes %d and LocalSpread %d: give 0 or more", d.StagedBytes, d.BusyBytes, d.LocalSpread)
 	case min(d.SpreadSlots, d.DenseStreams, d.AbsorbRate, d.ManySlots) < 1 || d.TailFillFloor < 1 || d.TrimBucket < 1:
 		return fmt.Errorf("one of SpreadSlots, DenseStreams, AbsorbRate, ManySlots, TailFillFloor and TrimBucket is below 1: give 1 or more")
 	case d.StreamIdle < 1 || d.SlotsAhead < 1 || d.SlotsAhead > 1024:

@@ -96,7 +96,7 @@ func enableExtensions(choose chooser, d *core.Dials) {
 		d.SpreadSlots = min(d.SpreadSlots, 24)
 	}
 	if hasBusyStreams(choose) && d.StagedBytes > 0 {
-		d.BusyBytes, d.LocalCopy = d.StagedBytes/4*int64(choose("BusyBytes", 3)), choose("LocalCopy", 2) == 0
+		d.BusyBytes, d.LocalSpread = d.StagedBytes/4*int64(choose("BusyBytes", 3)), d.SpreadSlots*choose("LocalSpread", 2)
 	}
 }
 

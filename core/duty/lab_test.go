@@ -19,6 +19,8 @@ type lab struct {
 	starts int
 
 	deny func(op *core.Op) (core.Outcome, bool) // answers in the store's stead
+
+	busyChunks int // of each slot that is added
 }
 
 type labProc = machinetest.Process

@@ -63,7 +63,7 @@ func (l *lab) addBatch(star string, epoch uint64, crossing bool, slots ...[]appe
 				Off: int64(body.Len()), Len: int64(len(data)), Oldest: l.Now, Newest: l.Now})
 			body.WriteString(data)
 		}
-		tail, w := format.EncodeTail(format.SlotObject, int64(body.Len()), chunks)
+		tail, w := format.EncodeSlotTail(int64(body.Len()), chunks, format.Links{}, l.busyChunks)
 		for _, st := range c.Stores {
 			l.PutObject(core.Obj{Store: st, Key: keys.Slot(star, epoch, slot)}, body.String()+tail)
 		}

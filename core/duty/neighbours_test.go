@@ -45,6 +45,30 @@ func TestACrossingLeavesTheQuietStreamsOfADenseBatchUnread(t *testing.T) {
 	}
 }
 
+// Stream 1 is busy, and has far less than the size trigger. Its room in the cache holds four of its eight slots.
+func TestABusyStreamIsRewrittenAfterTheLinger(t *testing.T) {
+	l := newLab(t)
+	l.Dials.StagedBytes, l.Dials.BusyBytes, l.Dials.ScanPage, l.Dials.DenseStreams, l.busyChunks = 1<<20, 4*recordSize, 2, 2, 1
+	l.mintChain("s", 1, core.Standard)
+	l.create(1, 0)
+	l.create(2, 0)
+	var markers []string
+	for range 8 {
+		markers = append(markers, l.addBatch("s", 1, true, []append1{{1, 1}, {2, 1}}))
+	}
+	l.Now += l.Dials.Linger[core.Standard]
+	p := l.settleRewrite()
+	p.RunUntilWait()
+	if outputs, spans := p.Notes[core.NoteSettleOutput], p.Notes[core.NoteSettleSpans]; outputs != 2 || spans != 8 {
+		t.Errorf("%d outputs have %d chunks, want two with the busy stream's eight", outputs, spans)
+	}
+	if !Unripe(l.Now, l.Row(markers[0])) {
+		t.Error("the quiet stream does not wait for the age cap")
+	}
+	l.settleDown()
+	l.settledCheck("end")
+}
+
 // A stream has a span row for each minute: four in one chain, and then two in another. A page has three.
 //
 // Spec RT10.

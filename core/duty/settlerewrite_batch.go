@@ -143,7 +143,7 @@ func (b *rewriteBatch) nameStreams(t core.Turn, d *core.Dials, era *SettleRewrit
 	byLinger := b.limits.sizeTrigger > 0
 	if len(all) > 1 && d.StagedBytes > 0 {
 		b.limits.reach, b.busyReach = b.stagedSlots(d)
-		b.quiet = b.quietStreams(d, all)
+		b.quiet = b.quietStreams(d, all, min(b.limits.reach, b.reach.checkpoint-b.marker.Slots[0].Slot))
 	}
 	b.busy, b.streams = b.busyStreams(d), slices.DeleteFunc(all, era.hasRewritten)
 	t.Note(core.NoteMemberCovered, int64(len(all)-len(b.streams)))

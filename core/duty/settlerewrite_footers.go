@@ -1,6 +1,7 @@
 package duty
 
 import (
+	"cmp"
 	"slices"
 
 	"nova/core"
@@ -145,10 +146,7 @@ func (b *batchSlots) stagedSlots(d *core.Dials) (reach, busyReach uint64) {
 		return max(b.marker.End()-b.marker.Slots[0].Slot, uint64(room*int64(len(b.marker.Slots))/bytes))
 	}
 	reach = fitting(d.StagedBytes, plan.QuietSize(d, bytes, busy))
-	if busy == 0 || d.BusyBytes == 0 {
-		return reach, reach
-	}
-	return reach, min(reach, fitting(d.BusyBytes, busy))
+	return reach, min(reach, fitting(cmp.Or(d.BusyBytes, d.StagedBytes), max(busy, 1)))
 }
 
 // busyStreams returns the ids of the streams that the slots call busy, ascending.
@@ -168,12 +166,13 @@ func (b *batchSlots) busyStreams(d *core.Dials) (ids []uint64) {
 	return slices.Compact(ids)
 }
 
-// manyChunks is from how many chunks in one batch a stream is not quiet. Its window may then have thousands, whose
-// plan takes megabytes.
-const manyChunks = 32
+// A stream is not quiet if it has manyChunks in one batch, or longWindow in all that a round takes at that rate. The
+// plan of its window would take megabytes.
+const manyChunks, longWindow = 32, 2048
 
-// quietStreams returns the ids of those of the batch's streams that have only a few small chunks, ascending.
-func (b *batchSlots) quietStreams(d *core.Dials, all []streamRange) (ids []uint64) {
+// quietStreams returns the ids of those of the batch's streams that have only a few small chunks, ascending. A window
+// may have so many slots.
+func (b *batchSlots) quietStreams(d *core.Dials, all []streamRange, slots uint64) (ids []uint64) {
 	chunks := make([]int, len(all))
 	for c := range b.chunks {
 		i, _ := slices.BinarySearchFunc(all, streamRange{id: c.Stream}, byStream)
@@ -183,7 +182,7 @@ func (b *batchSlots) quietStreams(d *core.Dials, all []streamRange) (ids []uint6
 		}
 	}
 	for i := range all {
-		if chunks[i] < manyChunks {
+		if chunks[i] < manyChunks && uint64(chunks[i])*slots < longWindow*uint64(len(b.marker.Slots)) {
 			ids = append(ids, all[i].id)
 		}
 	}

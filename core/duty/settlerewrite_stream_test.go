@@ -256,13 +256,15 @@ func TestSettleRewriteBelowTheWatermark(t *testing.T) {
 func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 	const width, large = 2, 1 << 10 / recordSize
 	for name, c := range map[string]struct {
-		staged               int64
-		records, slots, want int
+		staged                      int64
+		records, slots, later, want int // The chain has so many later slots.
 	}{
-		"without a cache": {0, 1, 1, width},
-		"quiet streams":   {1 << 20, large - 1, 1, 8 * width},
-		"large chunks":    {1 << 20, large, 1, width},
-		"many chunks":     {1 << 20, 1, 32, width},
+		"without a cache": {0, 1, 1, 0, width},
+		"quiet streams":   {1 << 20, large - 1, 1, 0, 8 * width},
+		"large chunks":    {1 << 20, large, 1, 0, width},
+		"many chunks":     {1 << 20, 1, 32, 0, width},
+		"a long chain":    {1 << 30, 1, 1, 2046, 8 * width},
+		"a longer chain":  {1 << 30, 1, 1, 2047, width},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
@@ -275,6 +277,8 @@ func TestSettleRewriteSettlesMembersAbreast(t *testing.T) {
 			}
 			all[0].count = large // It does not narrow the others.
 			l.addBatch("s", 1, false, slices.Repeat([][]append1{all}, c.slots)...)
+			head := format.ChainHead{State: format.ChainOpen, Checkpoint: uint64(c.slots + c.later)}
+			l.PutRow(keys.ChainHead("s", 1), head.Encode())
 			wantMembersAtOnce(t, l, c.want)
 		})
 	}

@@ -10,9 +10,6 @@ const (
 	chunkWeight = 256
 	// leastReach is a distance in slots that is cheap to fetch whatever the cache holds.
 	leastReach = 256
-	// localSpread is over how many more slots a stream may be spread if readers find those in a local copy. An
-	// ordinary stream then gets no rewrite between two rounds.
-	localSpread = 4
 )
 
 // SlotWeight is what a slot counts towards Dials.BacklogBytes. It bounds the memory of the star, and
@@ -62,8 +59,5 @@ func isSpread(d *core.Dials, rows []RefRow, reach uint64) bool {
 			}
 		}
 	}
-	if d.LocalCopy {
-		slots /= localSpread
-	}
-	return slots >= d.SpreadSlots && (reach == 0 || last-rows[0].Spans[0].Slot < max(reach, leastReach))
+	return slots >= d.SpreadSlots+d.LocalSpread && (reach == 0 || last-rows[0].Spans[0].Slot < max(reach, leastReach))
 }

@@ -40,10 +40,6 @@ func BusySize(d *core.Dials, footer format.Footer) int64 {
 	return max(footer.BusyEnd()-SmallRangeStart(d, footer), 0)
 }
 
-// QuietSize is what counts towards Dials.StagedBytes of some staged bytes, of which a part is of busy streams.
-func QuietSize(d *core.Dials, staged, busy int64) int64 {
-	if d.BusyBytes == 0 {
-		return staged
-	}
-	return staged - busy
-}
+// QuietSize is what counts towards Dials.StagedBytes of a batch's staged bytes: all but those of busy streams, as far
+// as these have room of their own.
+func QuietSize(d *core.Dials, staged, busy int64) int64 { return staged - min(busy, d.BusyBytes) }

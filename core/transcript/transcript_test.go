@@ -24,6 +24,7 @@ func fill(v reflect.Value) {
 		}
 		if v.Type() == reflect.TypeFor[core.Piece]() { // These hints are not stored.
 			v.FieldByName("FooterOff").SetZero()
+			v.FieldByName("Stream").SetZero()
 			v.FieldByName("FooterLen").SetZero()
 		}
 	case reflect.Array:
@@ -53,7 +54,7 @@ func full(k Kind) *Record {
 	r.Turn.First = false
 	for _, b := range []*Begin{&r.Begin, &r.State.Begin} {
 		for i := range b.Extents {
-			b.Extents[i].Newest = 0 // A Fetch does not use it.
+			b.Extents[i].Newest, b.Extents[i].Saved = 0, 0 // A Fetch does not use them.
 		}
 	}
 	return r

@@ -88,7 +88,9 @@ func Start(c *cluster.Cluster, cfg Config) (*Auditor, error) {
 	dials.StagedBytes, dials.BusyBytes = shipped.StagedBytes(cfg.Cache, 0)
 	if staging != nil {
 		dials.StagedBytes, dials.BusyBytes = shipped.StagedBytes(cfg.Cache, max(cfg.StagingBytes, cfg.PlannedStaging))
-		dials.LocalCopy = cfg.BesideStars && c.Endpoint.About().Networked
+		if cfg.BesideStars && c.Endpoint.About().Networked { // An ordinary stream then gets no rewrite between two rounds.
+			dials.LocalSpread = dials.SpreadSlots
+		}
 	}
 	planWithin(dials, cfg.BytesPerSecond)
 	c.Auditing.Begin(a.diary)

@@ -33,7 +33,7 @@ func TestEachByteIsFetchedOnce(t *testing.T) {
 				f := newFixture(t, func(o *Options) {
 					o.Dials.SizeTrigger, o.Stores["a"] = 32*large, store
 					o.Cache, o.Pause = NewCache(c.cache), func() time.Duration { return c.pause }
-					o.Cache.StageIn(NewStagingIn(make(memoryFile, 1<<20), 1<<20, func(err error) { t.Error(err) }))
+					o.Cache.StageIn(NewStagingIn(newMemoryFile(1<<20), 1<<20, func(err error) { t.Error(err) }))
 				})
 				bodies := store.addSlots(0, slots, c.chunkBytes...)
 				total := slots * int64(len(store.objects[slotObj(0).Key]))

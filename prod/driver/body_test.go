@@ -196,7 +196,7 @@ func testCacheSavesReads(t *testing.T) {
 		t.Errorf("%d reads of what does not fit", n)
 	}
 	// Wrong bytes in the cache are read from the store again.
-	b, _ := f.options.Cache.read(slotObj(0), 0, 100)
+	b, _ := f.options.Cache.read(slotObj(0), unknownStream, 0, 100)
 	b[7] ^= 1
 	f.do(t, core.Create(core.Obj{Store: "a", Key: "o4"}, body, soonEnough()), core.OK)
 	if string(f.a.objects["o4"]) != string(f.a.objects["o1"]) {

@@ -167,7 +167,7 @@ func (l backlog) rewrite(t rapid.TB) {
 	}
 	if !l.noStaging {
 		const size = 32 << 20
-		o.Cache.StageIn(NewStagingIn(make(memoryFile, size), size, func(err error) { t.Error(err) }))
+		o.Cache.StageIn(NewStagingIn(newMemoryFile(size), size, func(err error) { t.Error(err) }))
 	}
 	d, err := New(o)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"sync"
 	"testing/iotest"
 	"time"
 
@@ -121,12 +122,25 @@ func (s seedStore) Delete(ctx context.Context, keys []string) (replies []core.Re
 }
 
 // memoryFile is a StagingFile of a fixed size.
-type memoryFile []byte
-
-func (f memoryFile) ReadAt(p []byte, off int64) (int, error) { return copy(p, f[off:]), nil }
-func (f memoryFile) WriteAt(p []byte, off int64) (int, error) {
-	return copy(f[off:off+int64(len(p))], p), nil
+type memoryFile struct {
+	mu    sync.Mutex
+	bytes []byte
 }
-func (f memoryFile) Close() error { return nil }
+
+func newMemoryFile(size int64) *memoryFile { return &memoryFile{bytes: make([]byte, size)} }
+
+func (f *memoryFile) ReadAt(p []byte, off int64) (int, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return copy(p, f.bytes[off:]), nil
+}
+
+func (f *memoryFile) WriteAt(p []byte, off int64) (int, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return copy(f.bytes[off:off+int64(len(p))], p), nil
+}
+
+func (*memoryFile) Close() error { return nil }
 
 func wallClock() core.Ms { return core.Ms(time.Now().UnixMilli()) }

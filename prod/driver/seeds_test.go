@@ -119,7 +119,7 @@ func newObjectSeed(c *steptest.Case) *objectSeed {
 	if size := steptest.Pick[int64](c, "cache", 7000, 0, 3000, 12_000); size > 0 {
 		o.Cache = NewCache(size)
 		if file := steptest.Pick[int64](c, "staging", 0, 1000, 8000); file > 0 {
-			o.Cache.StageIn(NewStagingIn(make(memoryFile, file), file, func(err error) { c.Error(err) }))
+			o.Cache.StageIn(NewStagingIn(newMemoryFile(file), file, func(err error) { c.Error(err) }))
 		}
 	}
 	o.Tries, o.Backoff = steptest.Pick(c, "tries", 0, 2), steptest.Pick(c, "backoff", 0, time.Millisecond)

@@ -60,7 +60,7 @@ func longFetchHasLonger(t *testing.T) {
 	// The same holds for slots that are read into the cache.
 	for key, want := range map[string]bool{"long": true, "short": false} {
 		_, footer := slotAt(f.a, key, map[string]string{"long": src, "short": "0123456789"}[key])
-		if ok := f.stage(core.Obj{Store: "a", Key: key}, footer)(t.Context()); ok != want {
+		if ok := f.stage(core.Obj{Store: "a", Key: key}, footer, footer.Off)(t.Context()); ok != want {
 			t.Errorf("%s came into the cache: %v, want %v", key, ok, want)
 		}
 	}

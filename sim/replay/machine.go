@@ -50,7 +50,7 @@ func dropHints(effects []core.Effect) {
 	for i := range effects {
 		body := slices.Clone(effects[i].Op.Body)
 		for k := range body {
-			body[k].FooterOff, body[k].FooterLen = 0, 0
+			body[k].FooterOff, body[k].FooterLen, body[k].Stream = 0, 0, 0
 		}
 		effects[i].Op.Body = body
 	}

@@ -129,6 +129,7 @@ type batchContents struct{ chunks, rows, cached int64 }
 
 // contentsOf reports false if a footer is damaged or missing.
 func (s *survey) contentsOf(chain *keys.Due, m *format.BatchMarker) (all batchContents, readable bool) {
+	var busy int64
 	byStream := map[uint64]int{} // chunks; never ranged over
 	isCounted := m.Load.Rows > 0 // Otherwise the auditor takes each chunk for a row, and knows only their mean length.
 	for _, slot := range m.Slots {
@@ -151,10 +152,11 @@ func (s *survey) contentsOf(chain *keys.Due, m *format.BatchMarker) (all batchCo
 		looksSmall := slot.Footer.Off < int64(len(chunks))*readByRange(&s.Dials)
 		if len(chunks) > 1 && small > 0 && (isCounted || looksSmall) {
 			all.cached += small + slot.Footer.Len + cacheOverhead
-			if isCounted && s.Dials.BusyBytes > 0 {
-				all.cached -= bytesOf(busyChunksOf(&s.Dials, footer))
-			}
+			busy += bytesOf(busyChunksOf(&s.Dials, footer))
 		}
+	}
+	if isCounted {
+		all.cached -= min(busy, s.Dials.BusyBytes)
 	}
 	return all, true
 }

@@ -202,10 +202,7 @@ func readByRange(d *core.Dials) int64 { return max(largeChunk(d), 1<<10) }
 // slotsInCache is how many slots fit into a cache, counted from the batch's first. The slots of which the era knows
 // nothing are taken to be like the others: like those of the batch, or like all whose markers it has read.
 func (b *batch) slotsInCache(d *core.Dials) uint64 {
-	own, capacity := b.bytes, d.StagedBytes
-	if d.BusyBytes > 0 {
-		own -= bytesOf(b.busy)
-	}
+	own, capacity := b.bytes-min(bytesOf(b.busy), d.BusyBytes), d.StagedBytes
 	for _, slot := range b.Slots {
 		own += slot.Footer.Len + cacheOverhead
 	}
