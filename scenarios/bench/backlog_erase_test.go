@@ -14,7 +14,7 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-var backlogCgroup = flag.String("backlog-cgroup", "", "directory of a cgroup, with a limit on memory, for the server of BenchmarkBacklog/erase")
+var backlogCgroup = flag.String("backlog-cgroup", "", "directory of a cgroup, with a limit on memory, for the server of BenchmarkBacklog/erase and of BenchmarkLargestBacklog")
 
 const (
 	roundAppends = 1000 // a second
@@ -30,11 +30,7 @@ func (c *backlogged) erase() {
 	c.run("pause", "denorm", "--for=1h", "--reason=benchmark")
 	check(c.b, server.Start(c.nova))
 	defer server.Stop()
-	load := c.appends()
-	load.Count = int(c.streams)
-	first, err := load.Run(server.URL)
-	check(c.b, err)
-	c.report("first appends: %+v", first)
+	c.leadAll(server)
 	steady := c.meter(server)
 	c.offer(server, func() bool { return false })
 	steady("a minute without rewrites")
@@ -42,7 +38,8 @@ func (c *backlogged) erase() {
 	erasure, round := c.meter(server), c.meter(server)
 	check(c.b, c.Client(time.Minute, server).Stream(client.DefaultBasin, c.waiting.Name(c.streams)).Delete(c.b.Context()))
 	c.run("resume", "denorm")
-	c.rewriteBesideAppends(server, round)
+	markers, _ := keys.ChainBatchesRange(keys.ShardOfChain(waiting.Star, waiting.Epoch, c.waiting.Shards), waiting.Star, waiting.Epoch)
+	c.rewriteBesideAppends(server, round, func() bool { return c.Rows(markers) == 0 })
 
 	object, _ := c.waiting.Object(c.streams)
 	settled := object[:strings.LastIndexByte(object, '/')+1]
@@ -53,8 +50,17 @@ func (c *backlogged) erase() {
 	c.b.ReportMetric(float64(server.PeakMiB()), "MiB")
 }
 
-// rewriteBesideAppends offers appends until the backlog has no batch marker left.
-func (c *backlogged) rewriteBesideAppends(server *fleet.Process, round func(string) time.Duration) {
+// leadAll has a server claim every stream.
+func (c *backlogged) leadAll(server *fleet.Process) {
+	load := c.appends()
+	load.Count = int(c.streams)
+	first, err := load.Run(server.URL)
+	check(c.b, err)
+	c.report("first appends: %+v", first)
+}
+
+// rewriteBesideAppends offers appends until the round has ended.
+func (c *backlogged) rewriteBesideAppends(server *fleet.Process, round func(string) time.Duration, hasEnded func() bool) {
 	var ended atomic.Bool
 	offered := make(chan time.Duration, 1)
 	go func() { offered <- c.offer(server, func() bool { return !ended.Load() }) }()
@@ -62,8 +68,7 @@ func (c *backlogged) rewriteBesideAppends(server *fleet.Process, round func(stri
 		ended.Store(true)
 		c.b.ReportMetric(float64((<-offered).Milliseconds()), "highest-p99-ms")
 	}()
-	markers, _ := keys.ChainBatchesRange(keys.ShardOfChain(waiting.Star, waiting.Epoch, c.waiting.Shards), waiting.Star, waiting.Epoch)
-	for c.Rows(markers) > 0 {
+	for !hasEnded() {
 		time.Sleep(5 * time.Second)
 	}
 	c.b.ReportMetric(round("the round").Seconds(), "round-s")

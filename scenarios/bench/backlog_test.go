@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
@@ -89,16 +90,9 @@ func loadBacklog(b *testing.B, appendedSinceBackup bool) *backlogged {
 	if appendedSinceBackup {
 		c.waiting.Unabsorbed = (batches + 2) / 4
 	}
-	store.root = strings.Join(strings.SplitAfter(store.First("/nova-standard/"), "/")[:3], "")
 	c.run("backup", "now")
 	began := time.Now()
-	put := func(key, content string) { store.Put(store.root+key, []byte(content)) }
-	for slot := range c.waiting.Slots() {
-		put(c.waiting.Slot(slot))
-	}
-	for id := range streams {
-		put(c.waiting.Object(id + 1))
-	}
+	c.putObjects()
 	meta, closeMeta := c.openMetastore()
 	defer closeMeta()
 	_, err := meta.Txn(b.Context(), c.counters())
@@ -108,6 +102,18 @@ func loadBacklog(b *testing.B, appendedSinceBackup bool) *backlogged {
 	c.run("backup", "now") // The change log lacks the rows, so both backups need them.
 	c.measure("backup", "now")
 	return c
+}
+
+// putObjects puts the slots and settled objects into the bucket.
+func (c *backlogged) putObjects() {
+	c.store.root = regexp.MustCompile(`^/nova-standard/\w+`).FindString(c.store.First("/nova-standard/")) + "/"
+	put := func(key, content string) { c.store.Put(c.store.root+key, []byte(content)) }
+	for slot := range c.waiting.Slots() {
+		put(c.waiting.Slot(slot))
+	}
+	for id := range c.streams {
+		put(c.waiting.Object(id + 1))
+	}
 }
 
 // measure runs a command, and returns its peak memory. It asks /proc, since a child's rusage includes the

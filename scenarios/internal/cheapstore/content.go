@@ -7,9 +7,12 @@ import (
 	"hash/crc32"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/klauspost/compress/s2"
 )
 
 // content is the bytes of an object or a part. Runs of the loads' filler, x, are kept as their lengths: minutes
@@ -20,6 +23,16 @@ type content []block
 type block struct {
 	packed   []byte // again and again: the length of a text, that of the filler behind it, and the text
 	from, to int
+	shrunk   bool // packed is compressed
+}
+
+// newBlock packs some bytes. With shrink, it also compresses what is left of them.
+func newBlock(b []byte, shrink bool) block {
+	packed := pack(b)
+	if shrink {
+		packed = s2.Encode(nil, packed)
+	}
+	return block{slices.Clone(packed), 0, len(b), shrink}
 }
 
 const blockSize = 512 << 10
@@ -30,7 +43,7 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-func receive(r *http.Request) (c content, _ *refusal) {
+func (s *Store) receive(r *http.Request) (c content, _ *refusal) {
 	if r.ContentLength < 0 || r.Header.Get("X-Amz-Decoded-Content-Length") != "" {
 		return nil, &refusal{501, "NotImplemented"}
 	}
@@ -46,7 +59,7 @@ func receive(r *http.Request) (c content, _ *refusal) {
 		if announced != "" {
 			sum.Write(b)
 		}
-		c = append(c, block{pack(b), 0, len(b)})
+		c = append(c, newBlock(b, s.Shrinks))
 	}
 	if announced != "" && announced != base64.StdEncoding.EncodeToString(sum.Sum(nil)) {
 		return nil, &refusal{400, "BadDigest"}
@@ -84,6 +97,9 @@ func pack(b []byte) (packed []byte) {
 }
 
 func (b block) unpack(buffer []byte) []byte {
+	if b.shrunk {
+		b.packed, _ = s2.Decode(nil, b.packed) // newBlock has encoded it.
+	}
 	for at, p := 0, b.packed; at < b.to; {
 		text, i := binary.Uvarint(p)
 		fill, j := binary.Uvarint(p[i:])
@@ -109,7 +125,7 @@ func (c content) slice(from, to int) (part content) {
 	for _, b := range c {
 		n := b.to - b.from
 		if from < n && to > 0 {
-			part = append(part, block{b.packed, b.from + max(from, 0), b.from + min(to, n)})
+			part = append(part, block{b.packed, b.from + max(from, 0), b.from + min(to, n), b.shrunk})
 		}
 		from, to = from-n, to-n
 	}

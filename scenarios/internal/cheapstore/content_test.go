@@ -14,7 +14,7 @@ func TestEveryRangeIsUnpackedAsItWas(t *testing.T) {
 		for range 3 {
 			runs := rapid.SliceOf(rapid.SampledFrom([]string{"a", "x", string(filler[:31]), string(filler[:300])}))
 			b := strings.Join(runs.Draw(t, "block"), "")
-			text, c = text+b, append(c, block{pack([]byte(b)), 0, len(b)})
+			text, c = text+b, append(c, newBlock([]byte(b), len(c)%2 == 1))
 		}
 		from := rapid.IntRange(0, len(text)).Draw(t, "from")
 		to := rapid.IntRange(from, len(text)).Draw(t, "to")

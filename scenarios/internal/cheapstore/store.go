@@ -27,6 +27,9 @@ func New() *Store { return &Store{objects: map[string]*object{}, uploads: map[st
 
 // Store is an http.Handler.
 type Store struct {
+	// Shrinks compresses the objects, so that gigabytes of footers and backups fit into memory. Set it before the first use.
+	Shrinks bool
+
 	Fetched atomic.Int64 // bytes that GETs have asked for
 
 	mu      sync.Mutex
@@ -141,7 +144,7 @@ func (s *Store) route(w http.ResponseWriter, r *http.Request) *refusal {
 func (s *Store) Put(path string, body []byte) {
 	o := &object{tag: newTag(), written: time.Now().UTC()}
 	for b := range slices.Chunk(body, blockSize) {
-		o.content = append(o.content, block{slices.Clone(pack(b)), 0, len(b)})
+		o.content = append(o.content, newBlock(b, s.Shrinks))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,7 +202,7 @@ func (s *Store) get(w http.ResponseWriter, r *http.Request) *refusal {
 
 // put writes an object, or a part of an upload.
 func (s *Store) put(w http.ResponseWriter, r *http.Request, id string) *refusal {
-	source, result, tag := receive, "CopyObjectResult", newTag()
+	source, result, tag := s.receive, "CopyObjectResult", newTag()
 	copies := r.Header.Get("X-Amz-Copy-Source") != ""
 	if copies {
 		source = s.copied
@@ -325,4 +328,14 @@ func leaves(pairs ...string) (all string) {
 		all += element(pair[0], text.String())
 	}
 	return all
+}
+
+// Last returns the last path with a prefix, or "". It visits them all.
+func (s *Store) Last(prefix string) (last string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for path := s.paths.next(prefix); strings.HasPrefix(path, prefix); path = s.paths.next(path + "\x00") {
+		last = path
+	}
+	return last
 }

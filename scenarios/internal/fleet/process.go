@@ -204,8 +204,11 @@ func (f *Fleet) ProcessorTime(pid int) time.Duration {
 
 // EtcdProcessorTime is the ProcessorTime of etcd, or of PostgreSQL.
 func (f *Fleet) EtcdProcessorTime() time.Duration {
-	if f.Postgres != nil {
+	switch {
+	case f.Postgres != nil:
 		return f.postgresProcessorTime()
+	case f.etcd == nil:
+		return 0
 	}
 	return f.ProcessorTime(f.etcd.PID())
 }

@@ -50,3 +50,9 @@ func (p *Process) Probe(path string) int {
 	_ = answer.Body.Close() // The status is all that counts.
 	return answer.StatusCode
 }
+
+// IsReady reports whether the process says that it is ready.
+func (p *Process) IsReady() bool {
+	_, err := p.get("/readyz")
+	return err == nil
+}
