@@ -51,7 +51,7 @@ spec:
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}
-      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 64Gi}}}
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}}
 ---
 apiVersion: v1
 kind: Service
