@@ -45,8 +45,11 @@ func RowBudget(s core.Space) int64 { return max(s.MostRows/3, s.InUse/4/spanByte
 // Backlog sums the batches of one chain that wait for their age cap. The sums are often too high, since a
 // rewrite also takes the records of later batches.
 type Backlog struct {
-	From, Last string // keys of the first and the last marker
+	From, Last string // keys of the first and the last marker that a round takes
 	Cause      Cause  // ChooseRounds sets it
+
+	beforeLast string // key of that marker, or ""
+	end        uint64 // the slot after the last batch
 
 	chunks   int64
 	rows     int64
@@ -56,6 +59,7 @@ type Backlog struct {
 	slots    int64  // that the chain has written from the first on, even if they are rewritten
 	lingered bool   // a batch is older than its linger
 	old      bool   // a batch is older than leastRoundAge
+	young    bool   // the last batch may be half absorbed
 	ended    bool   // the chain gets no further batch
 }
 
@@ -64,7 +68,7 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 	if l.From == "" {
 		l.From, l.first = key, b.Slots[0].Slot
 	}
-	l.Last = key
+	l.beforeLast, l.Last, l.end, l.young = l.Last, key, b.End(), now < b.Birth+d.AbsorbAtMost
 	l.lingered = l.lingered || now >= Ready(d, b.Class, b.Birth, true)
 	l.old = l.old || now >= b.Birth+leastRoundAge(d)
 	var most format.BatchLoad // for a batch that was not counted
@@ -80,11 +84,15 @@ func (l *Backlog) Add(d *core.Dials, key string, b *format.BatchMarker, now core
 	l.streams = max(l.streams, cmp.Or(load.Streams, math.MaxInt64))
 }
 
-// NeedsHead reports whether the chain's head could get the backlog chosen. The caller then gives it to AddHead.
-func (l *Backlog) NeedsHead() bool { return l.old }
+// NeedsHead reports whether the chain's head could get the backlog chosen, or change its round. The caller then gives it to AddHead.
+func (l *Backlog) NeedsHead() bool { return l.old || (l.young && l.beforeLast != "") }
 
-// AddHead takes from the chain's head how many slots it has written, and whether it has ended.
+// AddHead takes from the chain's head how many slots it has written, and whether it has ended. A round leaves out
+// a last batch that is half absorbed, since its other streams would be rewritten a second time.
 func (l *Backlog) AddHead(head *format.ChainHead) {
+	if head.State == format.ChainOpen && head.Checkpoint < l.end {
+		l.Last = cmp.Or(l.beforeLast, l.Last)
+	}
 	l.slots, l.ended = int64(max(head.Checkpoint, l.first)-l.first), head.State >= format.ChainSwept
 }
 

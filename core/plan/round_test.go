@@ -90,3 +90,19 @@ func TestTenSlotsPayForTheRewriteOfAStream(t *testing.T) {
 		}
 	}
 }
+
+func TestARoundLeavesABatchThatIsHalfAbsorbed(t *testing.T) {
+	d := core.SpecDials()
+	for checkpoint, want := range map[uint64]string{1: "a", 2: "b"} {
+		var l Backlog
+		for slot, key := range []string{"a", "b"} {
+			l.Add(&d, key, &format.BatchMarker{Slots: []format.BatchSlot{{Slot: uint64(slot)}}}, 0)
+		}
+		if l.NeedsHead() {
+			l.AddHead(&format.ChainHead{State: format.ChainOpen, Checkpoint: checkpoint})
+		}
+		if l.From != "a" || l.Last != want {
+			t.Errorf("at checkpoint %d, a round takes %s to %s", checkpoint, l.From, l.Last)
+		}
+	}
+}
