@@ -94,13 +94,9 @@ func enableExtensions(choose chooser, d *core.Dials) {
 		d.KeptStreams = [...]int{1, 1, 1, 4}[choose("KeptStreams", 4)]
 		d.StagedBytes = cmp.Or(d.StagedBytes, 20_000)
 		d.SpreadSlots = min(d.SpreadSlots, 24)
-	}
-	if hasBusyStreams(choose) && d.StagedBytes > 0 {
-		d.BusyBytes, d.LocalSpread = d.StagedBytes/4*int64(choose("BusyBytes", 3)), d.SpreadSlots*choose("LocalSpread", 2)
+		d.BusyBytes, d.LocalSpread = d.StagedBytes/int64(2+choose("BusyBytes", 6)), [...]int{1, 1, 1, d.SpreadSlots}[choose("LocalSpread", 4)]
 	}
 }
-
-func hasBusyStreams(choose chooser) bool { return choose("busy streams", 4) == 0 }
 
 // drawProductionDials gives one run in thirty the dials of nova serve, with the run's few shards. The
 // graces last for hours, and polls would fill them. So such a run ends with its faults, and is a test of stars.
@@ -109,7 +105,7 @@ func (s *Sim) drawProductionDials() bool {
 		return false
 	}
 	d := shipped.Running()
-	d.StagedBytes, d.Shards = 1<<30, s.Dials.Shards
+	d.StagedBytes, d.BusyBytes, d.LocalSpread, d.Shards = 1<<30, 1<<27, d.SpreadSlots, s.Dials.Shards
 	s.Dials, s.Options.ProductionDials, s.Options.LosesMetastore = d, true, false
 	return true
 }
