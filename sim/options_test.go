@@ -14,8 +14,8 @@ import (
 // hasEveryExtension reports whether only those dials are zero that are zero in production.
 func hasEveryExtension(d core.Dials) bool {
 	spec := core.SpecDials()
-	spec.StagedBytes = 1 // An auditor sets it by its cache.
-	d.ScrubEvery = 1     // The scrub beside a run sets it for its own auditors.
+	spec.StagedBytes, spec.BusyBytes, spec.LocalSpread = 1, 1, 1 // An auditor sets them by its cache.
+	d.ScrubEvery = 1                                             // The scrub beside a run sets it for its own auditors.
 	production := reflect.ValueOf(spec.InProduction())
 	for field, value := range reflect.ValueOf(d).Fields() {
 		if value.IsZero() != production.FieldByIndex(field.Index).IsZero() {
