@@ -177,11 +177,11 @@ func (s *Staging) read(o core.Obj, stream uint64, off, n int64) ([]byte, bool) {
 	return nil, false
 }
 
-// write reports whether it has written some bytes into the file.
-func (s *Staging) write(b []byte, at int64) bool {
-	_, err := s.file.WriteAt(b, at)
+// write returns how many bytes it has written into the file.
+func (s *Staging) write(b []byte, at int64) int64 {
+	n, err := s.file.WriteAt(b, at)
 	if err != nil {
 		s.failed(err)
 	}
-	return err == nil
+	return int64(n)
 }

@@ -32,11 +32,13 @@ func (r *ring) pageKeys() []pageKey {
 // Erase overwrites the slots that are dead or forgotten with zeros. The next call repeats a write that has failed. So as
 // to leave the disk to others, it goes at a pace at which the whole file would take some time.
 func (s *Staging) Erase(ctx context.Context, whole time.Duration, isDead func(Chain, uint64) bool) {
+	due := time.Now()
 	for _, r := range []*ring{&s.quiet, &s.busy} {
-		live := r.doom(isDead)
-		for _, g := range r.sealAll() {
+		segments, live := r.doom(isDead)
+		for _, g := range segments {
 			n := r.erase(g, live[g])
-			if n > 0 && retry.Sleep(ctx, time.Duration(float64(whole)*float64(n)/float64(s.quiet.size+s.busy.size))) != nil {
+			due = due.Add(time.Duration(float64(whole) * float64(n) / float64(s.quiet.size+s.busy.size)))
+			if n > 0 && retry.Sleep(ctx, time.Until(due)) != nil {
 				return
 			}
 		}
@@ -68,11 +70,13 @@ func (x *stagedSlot) doom() {
 	*x = stagedSlot{}
 }
 
-// doom takes the dead slots out of the index, and those of dropped segments. It returns the segments that may have others.
-func (r *ring) doom(isDead func(Chain, uint64) bool) (live map[*segment]bool) {
+// doom writes the open segment, and takes the dead slots out of the index. It returns all segments, and those that have
+// other slots.
+func (r *ring) doom(isDead func(Chain, uint64) bool) (all []*segment, live map[*segment]bool) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
-	live = map[*segment]bool{r.open: true}
+	r.seal()
+	live = map[*segment]bool{}
 	for _, key := range r.pageKeys() {
 		r.mu.Lock()
 		p := r.pages[key]
@@ -88,29 +92,21 @@ func (r *ring) doom(isDead func(Chain, uint64) bool) (live map[*segment]bool) {
 		}
 		r.mu.Unlock()
 	}
-	return live
-}
-
-// sealAll writes the open segment, and returns all.
-func (r *ring) sealAll() []*segment {
-	r.writing.Lock()
-	defer r.writing.Unlock()
-	r.seal()
-	return slices.Clone(r.segments)
+	return slices.Clone(r.segments), live
 }
 
 // erase overwrites what awaits erasure in a segment, and returns how many bytes it has written for that.
-func (r *ring) erase(g *segment, mayBeLive bool) (written int64) {
+func (r *ring) erase(g *segment, isLive bool) (written int64) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
 	r.mu.Lock()
 	doomed := g.doomed
 	g.doomed = nil
 	r.mu.Unlock()
-	if (len(doomed) == 0 && !g.isDropped) || !slices.Contains(r.segments, g) {
+	if (isLive && len(doomed) == 0 && !g.isDropped) || !slices.Contains(r.segments, g) {
 		return 0
 	}
-	if g.isDropped || !mayBeLive || !r.eraseRuns(g, doomed) {
+	if g.isDropped || !isLive || !r.eraseRuns(g, doomed) {
 		r.wipe(g)
 	}
 	return g.len
@@ -130,7 +126,7 @@ func (r *ring) eraseRuns(g *segment, doomed []originSpan) bool {
 		}
 	}
 	g.sum = checksum(b)
-	return r.of.write(b, at)
+	return r.of.write(b, at) == g.len
 }
 
 // wipe drops a segment, and reports whether it has overwritten all of it. r.writing is held.
@@ -138,7 +134,7 @@ func (r *ring) wipe(g *segment) bool {
 	r.mu.Lock()
 	g.drop()
 	r.mu.Unlock()
-	if !r.of.write(make([]byte, g.len), r.base+g.at%r.size) {
+	if r.of.write(make([]byte, g.len), r.base+g.at%r.size) < g.len {
 		return false
 	}
 	r.mu.Lock()

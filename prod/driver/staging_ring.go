@@ -141,15 +141,17 @@ func (r *ring) seal() {
 	if left := r.size - at%r.size; left < int64(len(b)) {
 		at += left
 	}
-	hasRoom := r.displace(at + int64(len(b)) - r.size)
-	isWritten := hasRoom && r.of.write(b, r.base+at%r.size)
+	var written int64
+	if r.displace(at + int64(len(b)) - r.size) {
+		written = r.of.write(b, r.base+at%r.size)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	g.become(at, b, blocks)
-	if r.open = nil; hasRoom { // A write that has failed may have left records.
-		r.segments, r.written = append(r.segments, g), at+g.len
+	g.become(at, b[:written], blocks) // Of a write that has failed, only these bytes need erasing. More zeros would fill the disk.
+	if r.open = nil; written > 0 {
+		r.segments, r.written = append(r.segments, g), at+written
 	}
-	if !isWritten {
+	if written < int64(len(b)) {
 		g.drop()
 	}
 }

@@ -160,6 +160,23 @@ func TestErasingASlotSparesTheOthersOfItsSegment(t *testing.T) {
 	}
 }
 
+// A segment that stayed in the ring would later pass for its oldest one, and stop the local copy.
+func TestErasingLeavesNoEmptySegment(t *testing.T) {
+	for _, fails := range []bool{false, true} {
+		s, file := stagingInMemory(1 << 20)
+		s.add(newTestSlot(0, 1, 10, 1, 2).smallRange)
+		file.fails = fails
+		s.Erase(t.Context(), 0, func(Chain, uint64) bool { return true })
+		if fails {
+			file.fails = false
+			s.Erase(t.Context(), 0, func(Chain, uint64) bool { return false })
+		}
+		if n := len(s.quiet.segments) + len(s.busy.segments); n > 0 || slices.Max(file.bytes) > 0 {
+			t.Errorf("%d segments are left, or the file is not empty; its first writes have failed: %v", n, fails)
+		}
+	}
+}
+
 func TestALocalCopyDisplacesOnlyOldChunksOfBusyStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := stagingInMemory(128 << 10)
