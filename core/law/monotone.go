@@ -59,7 +59,7 @@ func monotone(prev, next core.Row) (bad []Breach, known bool) {
 	case "writer":
 		a, b, ok := both(format.DecodeWriter, prev, next)
 		refuse(!ok || a.End <= b.End, "the writer's end fell")
-		refuse(!ok || a.AbsorbedBytes <= b.AbsorbedBytes && a.Saved <= b.Saved && a.BytesAtCrossing <= b.BytesAtCrossing, "the writer's bytes fell")
+		refuse(!ok || (a.AbsorbedBytes <= b.AbsorbedBytes && a.Saved <= b.Saved && a.BytesAtCrossing <= b.BytesAtCrossing), "the writer's bytes fell")
 	default:
 		a, b, ok := both(format.DecodeNumber, prev, next)
 		refuse(!ok || a <= b, "the number fell")

@@ -157,7 +157,8 @@ func decodeChunk(p *wire.Reader) (c AppendChunk) {
 	c.LastTimestamp = p.Uint()
 	c.Session = p.Uint()
 	is := p.Below(8)
-	if c.Follows, c.Busy = is&1 != 0, is&2 != 0; is&4 != 0 {
+	c.Follows, c.Busy = is&1 != 0, is&2 != 0
+	if is&4 != 0 {
 		c.Saved = int64(p.Uint())
 		p.Need(c.Saved > 0 && c.Saved <= format.MaxSaved)
 	}

@@ -148,7 +148,8 @@ func (r *ring) seal() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	g.become(at, b[:written], blocks) // Of a write that has failed, only these bytes need erasing. More zeros would fill the disk.
-	if r.open = nil; written > 0 {
+	r.open = nil
+	if written > 0 {
 		r.segments, r.written = append(r.segments, g), at+written
 	}
 	if written < int64(len(b)) {

@@ -176,7 +176,8 @@ func (s *billedServer) tick() {
 		s.disturb(&clients)
 	}
 	clients.Wait()
-	if s.ticks++; s.ticks%int(time.Duration(shipped.Running().BackupEvery)*time.Millisecond/billTick) == 0 {
+	s.ticks++
+	if s.ticks%int(time.Duration(shipped.Running().BackupEvery)*time.Millisecond/billTick) == 0 {
 		s.countBackup()
 	}
 	if s.neighbours && s.ticks%int(aDay/billTick) == int(aDay/billTick)/2 {

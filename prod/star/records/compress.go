@@ -111,7 +111,8 @@ func (r *chunkReader) cutBlock() (block []byte, records, later uint64) {
 // compressBlock returns the block itself if that is as short. It decompresses each frame, because a fault of the
 // encoder would get a valid checksum.
 func (s *scratch) compressBlock(block []byte) []byte {
-	if s.frame = encoder().EncodeAll(block, s.frame[:0]); len(s.frame) >= len(block) {
+	s.frame = encoder().EncodeAll(block, s.frame[:0])
+	if len(s.frame) >= len(block) {
 		return block
 	}
 	if cap(s.decoded) < len(block)+decoderSlack {

@@ -152,7 +152,8 @@ func (d *chunkDecoder) decode(b []byte) error {
 		return d.refuse("unknown version")
 	}
 	r := chunkReader{rest: b[1:]}
-	if d.next = d.first; b[0] != ChunkVersion {
+	d.next = d.first
+	if b[0] != ChunkVersion {
 		d.tags = r.tags(d.count)
 	}
 	switch {

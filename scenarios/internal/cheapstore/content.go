@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/snappy"
 )
 
 // content is the bytes of an object or a part. Runs of the loads' filler, x, are kept as their lengths: minutes
@@ -30,7 +30,7 @@ type block struct {
 func newBlock(b []byte, shrink bool) block {
 	packed := pack(b)
 	if shrink {
-		packed = s2.Encode(nil, packed)
+		packed = snappy.Encode(nil, packed)
 	}
 	return block{slices.Clone(packed), 0, len(b), shrink}
 }
@@ -98,7 +98,7 @@ func pack(b []byte) (packed []byte) {
 
 func (b block) unpack(buffer []byte) []byte {
 	if b.shrunk {
-		b.packed, _ = s2.Decode(nil, b.packed) // newBlock has encoded it.
+		b.packed, _ = snappy.Decode(nil, b.packed) // newBlock has encoded it.
 	}
 	for at, p := 0, b.packed; at < b.to; {
 		text, i := binary.Uvarint(p)
