@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"nova/core/format"
 	"nova/core/keys"
 	"nova/internal/shipped"
 	"nova/internal/testkit/bodies"
@@ -29,6 +30,8 @@ const billScale = 100
 // billTick is the time between two bursts of appends. A burst takes two slots, so the server writes a hundredth of its
 // bound of 20 a second.
 const billTick = 10 * time.Second
+
+var neighbourStreams = []string{"bulk", "busy-0", "busy-1", "trimmed"}
 
 // billedLoad is small appends to quiet streams, and what happens beside them. Its numbers are those of the whole load.
 type billedLoad struct {
@@ -78,7 +81,7 @@ func (l billedLoad) run(t *testing.T) {
 		a.flags.auditor.StagingFile = &stagingFile{bytes: make([]byte, a.flags.auditor.StagingBytes)}
 		a.config.Meta, a.recent = s.rows, 1
 	})
-	for _, name := range []string{"bulk", "busy-0", "busy-1", "trimmed"} {
+	for _, name := range neighbourStreams {
 		s.create(name)
 	}
 	for i := range l.streams / billScale { // The restart gives each stream a settled object, which rewrites then merge.
@@ -235,13 +238,23 @@ func (s *billedServer) appendDirectly(name string, body []byte) {
 }
 
 // bill prices 30 days of the whole load. The requests for slots and settled objects grow with it, and so does the change
-// log of a round. Backups grow by their bytes, and all else counts once.
+// log of a round. Backups grow by their bytes, and all else counts once. The neighbours' own settled objects are left out.
 func (s *billedServer) bill(p agedPeriod) float64 {
 	month := float64(30*aDay) / float64(p.long)
 	price := func(prefix string) float64 { return p.sent("PUT", prefix)*putPrice + p.sent("GET", prefix)*getPrice }
 	slots, settled := price(keys.SlotsPrefix), price(settledPrefix)
 	log := 2 * putPrice * float64(p.after.roundLogs-p.before.roundLogs) // Each takes a LIST too.
 	rest := p.dollars() - slots - settled - log
+	var own float64
+	for _, name := range neighbourStreams {
+		rows, err := s.rows.Get(s.Context(), []string{keys.Name(client.DefaultBasin, name)})
+		s.must(err)
+		stream, err := format.DecodeName(rows[0].Val)
+		s.must(err)
+		own += p.after.dollars[stream.ID] - p.before.dollars[stream.ID]
+	}
+	settled -= own
+	s.Logf("the neighbours' own settled objects cost $%.0f", month*billScale*own)
 	backups := putPrice * billScale * float64(s.backupBytes) / backupPart
 	s.Logf("over %v: slots $%.0f, settled objects $%.0f, their change log $%.0f, backups $%.0f, all else $%.0f", p.long,
 		month*billScale*slots, month*billScale*settled, month*billScale*log, month*backups, month*rest)
