@@ -123,6 +123,7 @@ func (e *evidence) learnSlot(op *core.Op, r *core.Reply) {
 		set(&c.deleted, op.Obj(), true)
 	case r.Retired() && e.isOf(keys.Settle):
 		set(&c.retired, op.Store, true)
+		delete(c.noFence, op.Obj()) // An earlier read may have damaged it.
 	case e.isOf(keys.Settle) && (reads || op.Kind == core.KCreate):
 		c.learnFence(op, r)
 	case e.isOf(keys.Denorm) && reads && !e.era.readsRefs:
@@ -140,7 +141,7 @@ func (c *chain) slotOf(key string) (uint64, bool) {
 // their sizes are compared, and the trailers of those that may be fences.
 func (c *chain) learnFence(op *core.Op, r *core.Reply) {
 	slot, ok := c.slotOf(op.Key)
-	if ok && op.Kind == core.KReadTail && (r.Outcome == core.OK || r.Outcome == core.Absent || r.Retired()) {
+	if ok && op.Kind == core.KReadTail && (r.Outcome == core.OK || r.Outcome == core.Absent) {
 		delete(c.noFence, op.Obj()) // An earlier read may have damaged it.
 	}
 	if !ok || op.Kind == core.KReadRange || r.Outcome != core.OK && r.Outcome != core.OutOfRange && r.Outcome != core.Damaged {

@@ -21,3 +21,15 @@ func TestTheLastReadSaysWhetherAnObjectAboveTheCutIsAFence(t *testing.T) {
 		}
 	}
 }
+
+func TestAnObjectInARetiredStoreIsNoDroppedSlot(t *testing.T) {
+	read := core.ReadTail(core.Obj{Store: "a", Key: keys.Slot("s", 1, 0)}, format.TailRead)
+	e := evidence{chain: chain{star: "s", epoch: 1, head: format.ChainHead{State: format.ChainSwept}}}
+	e.id.branch = core.Branch(keys.Settle)
+	if e.learnSlot(&read, &core.Reply{Outcome: core.Damaged}); len(e.chain.noFence) != 1 {
+		t.Fatal("a damaged object does not count as a dropped slot")
+	}
+	if e.learnSlot(&read, new(core.RetiredReply(&read))); len(e.chain.noFence) != 0 {
+		t.Error("it still counts as one after its store was retired")
+	}
+}
