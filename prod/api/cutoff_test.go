@@ -37,6 +37,7 @@ func TestAConnectionEndsAfterAnAppendThatWasCutOff(t *testing.T) {
 		if err != nil || answer.StatusCode != http.StatusBadGateway || !answer.Close {
 			t.Errorf("the answer is %+v: %v", answer, err)
 		}
+		time.Sleep(time.Second) // The server lingers before it closes a connection with unread bytes.
 	})
 }
 
