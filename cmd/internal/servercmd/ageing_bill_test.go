@@ -39,6 +39,7 @@ type billedLoad struct {
 	inTurn             bool // otherwise each append goes to a random stream
 	deletions          bool // one every five minutes, which is not scaled
 	neighbours         bool // a bulk stream, 200 streams of 4 KB a second, a lagging reader, a trimming tenant, and a restart each day
+	wholeBatches       bool // fewer batches, and not smaller ones: the rewrites of a batch share their change log
 	rounds             int
 	dollars            float64
 }
@@ -52,7 +53,7 @@ func TestTheDefaultBill(t *testing.T) {
 		"quiet":      {streams: 80_000, perSecond: 2000, inTurn: true, rounds: 2, dollars: 337},
 		"deletions":  {streams: 80_000, perSecond: 2000, deletions: true, rounds: 2, dollars: 337},
 		"neighbours": {streams: 80_000, perSecond: 2000, neighbours: true, rounds: 4, dollars: 337 * 1.1},
-		"sensors":    {streams: 50_000, perSecond: 30, inTurn: true, deletions: true, rounds: 2, dollars: 305},
+		"sensors":    {streams: 50_000, perSecond: 30, inTurn: true, deletions: true, wholeBatches: true, rounds: 2, dollars: 305},
 		"million":    {streams: 1_000_000, perSecond: 2000, rounds: 2, dollars: 1100},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -80,6 +81,9 @@ func (l billedLoad) run(t *testing.T) {
 		a.flags.slots.putsPerSecond, a.config.Dials.AbsorbRate = 1, a.config.Dials.AbsorbRate/billScale
 		a.flags.auditor.StagingFile = &stagingFile{bytes: make([]byte, a.flags.auditor.StagingBytes)}
 		a.config.Meta, a.recent = s.rows, 1
+		if l.wholeBatches {
+			a.config.Dials.AbsorbEvery *= billScale
+		}
 	})
 	for _, name := range neighbourStreams {
 		s.create(name)
