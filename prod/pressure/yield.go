@@ -2,6 +2,7 @@ package pressure
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"time"
 
@@ -43,6 +44,7 @@ type Yielding struct {
 // Get implements meta.Metastore.
 func (y *Yielding) Get(ctx context.Context, keys []string) ([]core.Reply, error) {
 	began := time.Now()
+	runtime.Gosched() // A metastore in this process answers at once, while appends wait for a processor.
 	replies, err := y.Metastore.Get(ctx, keys)
 	if err == nil && len(keys) <= smallRead {
 		y.mu.Lock()
