@@ -44,10 +44,9 @@ type Config struct {
 	Location string
 	// Headers, unless nil, counts each request header that begins with S2- and is not known.
 	Headers interface{ CountUnknownHeader() }
-	// Roster has the processes of the cluster, which alone may forward requests; package wiring sets
-	// it. nil: anybody may.
+	// Roster has the processes of the cluster, which alone may forward requests. nil: anybody may.
 	Roster *roster.Roster
-	// Tenants counts and limits the holders of issued tokens; package wiring sets it. nil: no limits.
+	// Tenants counts and limits the holders of issued tokens. nil: no limits.
 	Tenants *access.Tenants
 }
 

@@ -106,7 +106,7 @@ func (s *firstStarts) configOf(server *firstServer) cluster.Config {
 	}
 }
 
-// start tries a few times to make or take over the cluster, as package wiring does.
+// start tries a few times to make or take over the cluster, as a server does.
 func (s *firstStarts) start(ctx context.Context, server *firstServer) {
 	config := s.configOf(server)
 	for try := 0; try < 3 && ctx.Err() == nil; try++ {

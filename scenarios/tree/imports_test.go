@@ -107,7 +107,7 @@ var outsideProd = []layer{
 // above, in the table of prod, stands for every earlier row. belowAPI leaves out the HTTP API.
 const above, belowAPI = "above", "above, except the API"
 
-// prodTable says what each package of prod may import of prod, beside its own subfolders. prod/README.md has its job.
+// prodTable says what each package of prod may import of prod, beside its own subfolders. ARCHITECTURE.md has its job.
 var prodTable = []layer{
 	{folder: "s2"},
 	{folder: "client/...", may: []string{"s2"}},
