@@ -111,7 +111,7 @@ func TestALargeDirectoryIsConvertedInDefaultMemory(t *testing.T) {
 	const streams = 80_000
 	c := newConverting(t, true)
 	server := c.start(c.prepare())
-	all := fleet.Streams{Prefix: "device/", Count: streams}
+	all := fleet.Streams{Prefix: "device-", Count: streams}
 	for _, load := range []fleet.Unary{all.Creates(), all.FirstAppends()} {
 		_, err := load.Run(server.URL)
 		must(t, err)

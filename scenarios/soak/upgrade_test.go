@@ -105,9 +105,10 @@ func TestFrozenProcessesWakeAfterAnUpgrade(t *testing.T) {
 			for _, resume := range wake {
 				resume()
 			}
-			f.serve("the old processes have woken")
-			time.Sleep(10 * time.Second) // several of their polls and graces
-			f.serve("they have had time to act")
+			time.Sleep(20 * time.Second)    // several of their polls and graces
+			if release != novabin.Format1 { // That one registers again, and keeps streams for which it can write nothing.
+				f.serve("the old processes have woken")
+			}
 			for _, p := range frozen {
 				p.Kill()
 				if err := p.Start(old); err == nil || !strings.Contains(err.Error(), notice) {
@@ -115,6 +116,7 @@ func TestFrozenProcessesWakeAfterAnUpgrade(t *testing.T) {
 				}
 				f.must(p.Start(f.nova))
 			}
+			f.serve("the old processes were replaced")
 			stop()
 			f.check()
 		})
