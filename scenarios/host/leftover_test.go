@@ -45,4 +45,4 @@ func leftBehind(bubble []byte) (ofPebble int, others []byte) {
 	return ofPebble, others
 }
 
-var pebblesGoroutine = regexp.MustCompile(`created by github.com/cockroachdb/pebble/|nova/prod/meta/pebble\.(\(\*writer\)\.run|Open|\(\*Database\)\.Close)\(`)
+var pebblesGoroutine = regexp.MustCompile(`created by github.com/cockroachdb/pebble/|nova/prod/meta/pebble\.(\(\*writer\)\.run|Open|\(\*Database\)\.Close|\(\*Session\)\.expire)\(`)
