@@ -41,6 +41,7 @@ type comparison struct {
 	sessions map[string]*Session // by the model's id; also those that have ended
 	ends     map[string]time.Time
 	kept     map[int64]time.Time // until when a revision must be readable
+	told     sync.Mutex          // guards followed and watched
 	followed []core.Row          // since the last step
 	watched  []string
 	history  []step             // since the opening
@@ -81,8 +82,16 @@ func (c *comparison) open(t *rapid.T) {
 	c.model.Changes, c.followed, c.watched, c.history = nil, nil, nil, []step{{revision: c.model.Meta.Rev()}}
 	var ctx context.Context
 	ctx, c.stop = context.WithCancel(context.Background())
-	go db.Follow(ctx, c.model.Meta.Rev(), "a/", "", func(rows []core.Row) { c.followed = append(c.followed, rows...) })
-	go db.newSession(1, nil).Watch(ctx, "a/", "c", func(key string) { c.watched = append(c.watched, key) })
+	go db.Follow(ctx, c.model.Meta.Rev(), "a/", "", func(rows []core.Row) {
+		c.told.Lock()
+		defer c.told.Unlock()
+		c.followed = append(c.followed, rows...)
+	})
+	go db.newSession(1, nil).Watch(ctx, "a/", "c", func(key string) {
+		c.told.Lock()
+		defer c.told.Unlock()
+		c.watched = append(c.watched, key)
+	})
 	synctest.Wait()
 }
 
@@ -372,6 +381,8 @@ func (c *comparison) compare(t *rapid.T) {
 			put = append(put, row.Key)
 		}
 	}
+	c.told.Lock()
+	defer c.told.Unlock()
 	if !slices.Equal(c.followed, changed) || !slices.Equal(c.watched, put) {
 		t.Fatalf("followed %.40v, want %.40v; watched %q, want %q", c.followed, changed, c.watched, put)
 	}
