@@ -112,27 +112,32 @@ func (c *Cluster) goesBackOver(slots []datedSlot, stream uint64, until core.Ms) 
 }
 
 // tryClockAhead dates a few slots ahead that were written after a backup, as a star does whose clock is wrong for
-// a while. If an acknowledged slot with a right date follows them, a restore has their records or reports the chain.
+// a while. An acknowledged slot with a right date follows them, so a restore has their records or reports the chain.
 func (c *Cluster) tryClockAhead(w *world.World, p *past, order *restore.Order, from keys.Backup) {
-	slots := datedSlots(w)
-	recent := slices.DeleteFunc(slices.Clone(slots), func(s datedSlot) bool { return s.Born < from.Began || !slices.ContainsFunc(p.acked, s.holds) })
+	random := rand.New(rand.NewPCG(uint64(c.Now()), uint64(c.Count.Effects)))
+	date := [...]core.Ms{p.until + c.Dials.Skew, c.Now() + 4*c.Dials.Skew, c.Now() + 3_600_000}[random.IntN(3)]
+	slots, acked, count := datedSlots(w), c.ackedChunks(), 1+random.Uint64N(8)/2
+	after := func(s datedSlot) string {
+		star, epoch, number, _ := keys.ParseSlot(s.Key) // datedSlots has parsed it.
+		return keys.Slot(star, epoch, number+count)
+	}
+	isNoticed := func(end string) bool {
+		return slices.ContainsFunc(slots, func(s datedSlot) bool {
+			return s.Key == end && s.date < date-c.Dials.Skew && slices.ContainsFunc(acked, s.holds)
+		})
+	}
+	recent := slices.DeleteFunc(slices.Clone(slots), func(s datedSlot) bool {
+		return s.Born < from.Began || !slices.ContainsFunc(p.acked, s.holds) || !isNoticed(after(s))
+	})
 	if len(recent) == 0 {
 		return
 	}
-	random := rand.New(rand.NewPCG(uint64(c.Now()), uint64(c.Count.Effects)))
 	first := recent[random.IntN(len(recent))]
-	star, epoch, number, _ := keys.ParseSlot(first.Key) // datedSlots has parsed it.
-	end := keys.Slot(star, epoch, number+1+random.Uint64N(8)/2)
-	date := [...]core.Ms{p.until + c.Dials.Skew, c.Now() + 4*c.Dials.Skew, c.Now() + 3_600_000}[random.IntN(3)]
-	isNoticed, acked := false, c.ackedChunks()
+	end := after(first)
 	for _, s := range slots {
 		if s.Key >= first.Key && s.Key < end {
 			w.PutObject(s.store, s.Key, s.redated(date), s.Born)
 		}
-		isNoticed = isNoticed || (s.Key == end && s.date < date-c.Dials.Skew && slices.ContainsFunc(acked, s.holds))
-	}
-	if !isNoticed {
-		return
 	}
 	when := "a restore to a time, after a clock was ahead from " + first.Key + " on,"
 	report, v := c.restoreAlone(w, order)
