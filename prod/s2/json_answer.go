@@ -36,12 +36,13 @@ const (
 	fewHeaders = 32
 )
 
-// jsonRoom is the length of the batch in JSON at most, if its records are plain text with few headers.
+// jsonRoom is the length of the batch in JSON at most, if its records have few headers, and grow by no more than
+// a third. That covers base64, and the quotes of records that are JSON themselves.
 func (b *RawBatch) jsonRoom() int {
 	room := 2 * recordRoom
 	for i := range b.Records {
 		r := &b.Records[i]
-		room += recordRoom + headerRoom*min(r.Headers.Len(), fewHeaders) + r.MeteredSize()
+		room += recordRoom + headerRoom*min(r.Headers.Len(), fewHeaders) + r.MeteredSize()*4/3
 	}
 	return room
 }
@@ -56,7 +57,7 @@ func (r *RawRecord) jsonRoom(headers, body notation) int {
 }
 
 // mayOutgrow reports whether the record's JSON and the end of its batch could exceed the room of dst. Only then
-// does an encoder measure the remaining records. So plain text is read once, and dst grows once.
+// does an encoder measure the remaining records. So ordinary text is read once, and dst grows once.
 func (r *RawRecord) mayOutgrow(dst []byte) bool {
 	return cap(dst)-len(dst) < maxExpansion*r.MeteredSize()+2*recordRoom
 }

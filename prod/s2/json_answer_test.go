@@ -72,12 +72,16 @@ func FuzzAnswersEqualThoseOfEncodingJSON(f *testing.F) {
 
 func TestEveryByteIsEscapedAtEveryPlace(t *testing.T) {
 	for c := range 256 {
-		for at := range 19 {
-			value := []byte("0123456789 abcdefg~")
-			value[at] = byte(c)
-			want, _ := jsontext.AppendQuote([]byte(":"), value) // It reports a byte that it has replaced.
-			if got := asText.append([]byte(":"), value); string(got) != string(want) {
-				t.Fatalf("%q is written as %s, want %s", value, got, want)
+		for _, text := range []string{"0123456789 abcdefg~", `{"a":"#]","b\":"\"\"\"\"\"\"\"\"!["}`} {
+			for at := range len(text) {
+				value := []byte(text)
+				value[at] = byte(c)
+				want, _ := jsontext.AppendQuote([]byte(":"), value) // It reports a byte that it has replaced.
+				for _, room := range []int{1, len(want), 2 * len(want)} {
+					if got := asText.append(append(make([]byte, 0, room), ':'), value); string(got) != string(want) {
+						t.Fatalf("with room for %d bytes, %q is written as %s, want %s", room, value, got, want)
+					}
+				}
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"math/bits"
 	"unicode/utf8"
 )
 
@@ -54,13 +55,45 @@ func (n notation) append(b, value []byte) []byte {
 	if b = append(b, '"'); n == asBase64 {
 		return append(base64.StdEncoding.AppendEncode(b, value), '"')
 	}
-	copied := 0
-	for i := plainPrefix(value); i < len(value); {
+	plain := plainPrefix(value)
+	b, value = append(b, value[:plain]...), value[plain:]
+	for len(value) > 0 {
+		b, value = appendPrintable(b, value)
+		b, value = appendCharacters(b, value)
+	}
+	return append(b, '"')
+}
+
+// appendPrintable appends whole words of printable ASCII while b has room to spare, and returns the rest.
+func appendPrintable(b, value []byte) (_, rest []byte) {
+	for ; len(value) >= wordSize && cap(b)-len(b) >= 3*wordSize; value = value[wordSize:] {
+		word := binary.LittleEndian.Uint64(value)
+		if word&topBits|controlBytes(word) != 0 {
+			break
+		}
+		out, added := b[len(b):len(b)+3*wordSize], 0
+		binary.LittleEndian.PutUint64(out, word)
+		for mask := quoteBytes(word); mask != 0; mask &= mask - 1 { // The rest of the word moves up for a backslash.
+			at := firstByte(mask)
+			out[at+added] = '\\'
+			added++
+			binary.LittleEndian.PutUint64(out[at+added:], word>>(8*at))
+		}
+		b = b[:len(b)+wordSize+added]
+	}
+	return b, value
+}
+
+// appendCharacters appends any characters, until a word's worth of them were ASCII. It returns the rest.
+func appendCharacters(b, value []byte) (_, rest []byte) {
+	copied, i := 0, 0
+	for end := wordSize; i < len(value) && i < end; {
 		escape, size := "", 1
 		if c := value[i]; c < utf8.RuneSelf {
 			escape = escapes[c]
 		} else {
 			escape, size = replacement(value[i:])
+			end = i + size + wordSize
 		}
 		if escape != "" {
 			b = append(append(b, value[copied:i]...), escape...)
@@ -68,7 +101,7 @@ func (n notation) append(b, value []byte) []byte {
 		}
 		i += size
 	}
-	return append(append(b, value[copied:]...), '"')
+	return append(b, value[copied:i]...), value[i:]
 }
 
 // replacement returns the size of the character beyond ASCII with which a value begins, and what
@@ -95,19 +128,32 @@ func replacement(value []byte) (_ string, size int) {
 	return "", size
 }
 
-// plainPrefix returns how many bytes at the start of a value are ASCII that needs no escape. It
-// tests eight bytes at a time.
-func plainPrefix(value []byte) (n int) {
-	const each = 0x0101010101010101
-	for ; n+8 <= len(value); n += 8 {
-		w := binary.LittleEndian.Uint64(value[n:])
-		// A byte gets its top bit from a subtraction if it is a control character, or equals the other.
-		if (w|(w-' '*each)|((w^'"'*each)-each)|((w^'\\'*each)-each))&(0x80*each) != 0 {
+// Strings are read and written a word at a time. A mask has the top bit of some of a word's bytes.
+const (
+	wordSize = 8
+	eachByte = 0x0101010101010101
+	topBits  = 0x80 * eachByte
+)
+
+// controlBytes returns the mask of the control characters in a word of ASCII: only their sums stay below 0x80.
+func controlBytes(ascii uint64) (mask uint64) { return topBits &^ (ascii + (0x80-' ')*eachByte) }
+
+// quoteBytes returns the mask of the quotes and backslashes in a word of ASCII.
+func quoteBytes(ascii uint64) (mask uint64) {
+	const lift = 0x7f * eachByte // It gives the top bit to every byte but 0.
+	return topBits &^ (((ascii ^ '"'*eachByte) + lift) & ((ascii ^ '\\'*eachByte) + lift))
+}
+
+// firstByte returns the index of the first byte of a mask that is not empty.
+func firstByte(mask uint64) int { return bits.TrailingZeros64(mask) / 8 % wordSize }
+
+// plainPrefix returns the length of the words at the start of a value that are ASCII and need no escape.
+func plainPrefix(value []byte) int {
+	rest := value
+	for ; len(rest) >= wordSize; rest = rest[wordSize:] {
+		if word := binary.LittleEndian.Uint64(rest); word&topBits|controlBytes(word)|quoteBytes(word) != 0 {
 			break
 		}
 	}
-	for n < len(value) && value[n] >= ' ' && value[n] < utf8.RuneSelf && value[n] != '"' && value[n] != '\\' {
-		n++
-	}
-	return n
+	return len(value) - len(rest)
 }
