@@ -279,7 +279,7 @@ func (c *Client) attempt(ctx context.Context, r *request) (answer *http.Response
 	bounded, cancel := context.WithTimeoutCause(ctx, within, errSilent(within))
 	defer cancel()
 	if answer, err = c.send(bounded, r); err == nil {
-		body, err = io.ReadAll(answer.Body)
+		body, err = readBody(answer)
 		_ = answer.Body.Close()
 	}
 	if err == nil && !r.hasSucceeded(bounded, answer, body) {
@@ -292,6 +292,14 @@ func (c *Client) attempt(ctx context.Context, r *request) (answer *http.Response
 	}
 	c.leaveAfter(ctx, r, err)
 	return answer, body, err
+}
+
+// readBody reads an answer into one allocation, if its length is known and no more than that of a batch.
+func readBody(answer *http.Response) ([]byte, error) {
+	expected := min(max(answer.ContentLength, 0), 2*s2.MaxBatchSize)
+	body := bytes.NewBuffer(make([]byte, 0, expected+bytes.MinRead))
+	_, err := body.ReadFrom(answer.Body)
+	return body.Bytes(), err
 }
 
 // leaveAfter sends later requests to the next star, if that may do better than the one at which r has failed.
