@@ -17,7 +17,7 @@ type workerFormat func(s2.StreamTail, []s2.SequencedRecord) iter.Seq[[]byte]
 
 // textLines puts the name and a tab before each line of a body, so that no record can pose as another stream's.
 func textLines(stream s2.StreamTail, records []s2.SequencedRecord) iter.Seq[[]byte] {
-	name := human.Quote(stream.Name)
+	head := human.Quote(stream.Name) + "\t"
 	return func(yield func([]byte) bool) {
 		var lines []byte
 		for i := range records {
@@ -26,7 +26,7 @@ func textLines(stream s2.StreamTail, records []s2.SequencedRecord) iter.Seq[[]by
 			}
 			lines = lines[:0]
 			for line := range bytes.SplitSeq(records[i].Body, []byte("\n")) {
-				lines = fmt.Appendf(lines, "%s\t%s\n", name, line)
+				lines = append(append(append(lines, head...), line...), '\n')
 			}
 			if !yield(lines) {
 				return
@@ -40,9 +40,11 @@ func jsonLines(stream s2.StreamTail, records []s2.SequencedRecord) iter.Seq[[]by
 	name, _ := json.Marshal(stream.Name) // A string cannot fail.
 	id, _ := json.Marshal(stream.ID)
 	return func(yield func([]byte) bool) {
-		var line []byte
+		line := fmt.Appendf(nil, `{"stream":%s,"stream_id":%s`, name, id)
+		head := len(line)
 		for i := range records {
-			line = fmt.Appendf(line[:0], `{"stream":%s,"stream_id":%s,%s`, name, id, records[i].AppendLine(nil, s2.Lines)[1:])
+			line = records[i].AppendLine(line[:head], s2.Lines)
+			line[head] = ',' // It replaces the record's opening brace.
 			if !yield(line) {
 				return
 			}
