@@ -31,8 +31,11 @@ func DecodingSize(body []byte, e Encoding) int {
 // elementMarks are the characters of which one precedes each element of an array or an object.
 const elementMarks = "[{,"
 
-// countUpTo counts some characters outside the strings of JSON. A result of at most few may include those within them.
+// countUpTo counts some characters outside the strings of JSON. A result of at most few may be too high.
 func countUpTo(text []byte, marks string, few int) (n int) {
+	if len(text) <= few {
+		return len(text)
+	}
 	var isMark [256]bool
 	for i := range len(marks) {
 		isMark[marks[i]] = true

@@ -101,7 +101,7 @@ func (l *LineReader) Next() (AppendRecord, error) {
 }
 
 func (l *LineReader) askForHeaders(line []byte) error {
-	if l.media == Text {
+	if l.media == Text || len(line) <= SmallBody/elementSize {
 		return nil
 	}
 	if size := DecodingSize(line, Encoding{Media: Lines}); size > fewElements*len(line) {
