@@ -131,7 +131,7 @@ func SpecDials() Dials {
 		Shards: 16, DrainWidth: 16, ScanPage: specScanPage, PollEvery: 5 * second,
 		BackoffFirst: second, BackoffMax: 10 * minute, ParkAfter: 3, FarAhead: 400 * 24 * hour,
 		SpreadSlots: 512, DenseStreams: 16, TailFillFloor: 4 << 10, TrimBucket: 5 * minute,
-		StreamIdle: 10 * minute, KeptStreams: 1 << 19, SlotsAhead: 128,
+		StreamIdle: 10 * minute, KeptStreams: 1 << 20, SlotsAhead: 128,
 		AbsorbRate: 500, AbsorbAtMost: 45 * second, BacklogSlots: 4096, BacklogBytes: 128 * mib, ManySlots: 32,
 		GCEvery: 24 * hour,
 	}

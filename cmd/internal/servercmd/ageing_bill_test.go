@@ -249,6 +249,9 @@ func (s *billedServer) bill(p agedPeriod) float64 {
 	slots, settled := price(keys.SlotsPrefix), price(settledPrefix)
 	log := 2 * putPrice * float64(p.after.roundLogs-p.before.roundLogs) // Each takes a LIST too.
 	rest := p.dollars() - slots - settled - log
+	if others := p.sent("PUT", keys.LogsPrefix) - float64(p.after.roundLogs-p.before.roundLogs); others > float64(s.ticks)/2 {
+		s.Errorf("%.0f objects of the change log in %d bursts grow with the load, and cannot count once", others, s.ticks)
+	}
 	var own float64
 	for _, name := range neighbourStreams {
 		rows, err := s.rows.Get(s.Context(), []string{keys.Name(client.DefaultBasin, name)})
