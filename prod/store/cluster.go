@@ -215,7 +215,7 @@ func (s remote) putIdentity(ctx context.Context, key, text string, replace bool)
 	case replace:
 		err = fmt.Errorf("%s%s: %w", s.e.about.ToOverwrite, s.e.about.Permissions, err)
 	case f.lacking():
-		err = noConditionsError(f)
+		err = s.e.notImplementedError(f)
 	default:
 		err = fmt.Errorf("%s: %w", s.e.about.Permissions, err)
 	}

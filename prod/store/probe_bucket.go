@@ -17,9 +17,12 @@ import (
 	"nova/prod/store/provider"
 )
 
-// noConditionsError explains a conditional PUT that the store does not implement. It does not wrap
+// notImplementedError explains a conditional PUT that the store does not implement. It does not wrap
 // the fault, whose status would pass for an outage.
-func noConditionsError(f *Fault) error {
+func (e *Endpoint) notImplementedError(f *Fault) error {
+	if e.kmsKey != nil { // The answer need not say which header it means.
+		return lacksf("it does not implement SSE-KMS, or create-once on put (If-None-Match): leave out --s3-kms-key, or use another store (docs/stores.md): %s", f.Error())
+	}
 	return lacksf("it does not implement create-once on put (If-None-Match), which Nova needs: use another store (docs/stores.md): %s", f.Error())
 }
 
@@ -72,7 +75,7 @@ func (p *probe) writes() error {
 	}
 	f := faultOf(core.KCreate, err)
 	if f.lacking() {
-		return noConditionsError(f)
+		return p.s.e.notImplementedError(f)
 	}
 	switch {
 	case f.noBucket():
