@@ -267,12 +267,10 @@ func TestEmbeddedConforms(t *testing.T) {
 	conform(t, newReal(t, stack.Client(), stack.Etcd, config(stack.S3), names), wall, core.SpecDials().PartMin)
 }
 
-// The gateway creates nothing over a delete marker, which Nova does not need.
 func TestVersionedBucketsConform(t *testing.T) {
 	tier.Processes(t)
 	stack := embeddedtest.StartWith(t, embedded.Config{Buckets: names[:], Versioned: true})
-	conform(t, newReal(t, stack.Client(), stack.Etcd, config(stack.S3), names), wall, core.SpecDials().PartMin,
-		"delete: what stands, and what does not; then the key is free")
+	conform(t, newReal(t, stack.Client(), stack.Etcd, config(stack.S3), names), wall, core.SpecDials().PartMin)
 }
 
 func TestProcessesConform(t *testing.T) {

@@ -24,6 +24,9 @@ import (
 	"testing"
 	"time"
 
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+
 	"nova/core"
 	"nova/core/format"
 	"nova/internal/testkit/tier"
@@ -126,11 +129,7 @@ func TestProbeOfProviders(t *testing.T) {
 		"a policy against presigned requests": {fails: "signature in the query", quirk: refusing(403, "AccessDenied", func(r *http.Request) bool {
 			return r.URL.Query().Has("X-Amz-Signature")
 		})},
-		"a policy that demands a KMS key": {config: store.Config{KMSKey: "key"}, quirk: refusing(403, "AccessDenied", func(r *http.Request) bool {
-			q, sse := r.URL.Query(), "X-Amz-Server-Side-Encryption"
-			creates := r.Method == http.MethodPut && !q.Has("uploadId") || r.Method == http.MethodPost && q.Has("uploads")
-			return creates != (r.Header.Get(sse) == "aws:kms" && r.Header.Get(sse+"-Aws-Kms-Key-Id") == "key")
-		})},
+		"a policy that demands a KMS key": {config: store.Config{KMSKey: "key"}, quirk: demandsKMSKey},
 		"a policy that demands the condition": {quirk: refusing(403, "AccessDenied", func(r *http.Request) bool {
 			return r.Method == http.MethodPut && !r.URL.Query().Has("uploadId") && r.Header.Get("If-None-Match") == ""
 		})},
@@ -148,6 +147,57 @@ func TestProbeOfProviders(t *testing.T) {
 				t.Errorf("%d lines are logged, want %q", log.saying("level="), c.warns)
 			}
 		})
+	}
+}
+
+// demandsKMSKey wants the key "key" in each request that creates an object, and in no other. The gateway has no
+// SSE-KMS, so it gets the request without those headers, and with a new signature.
+func demandsKMSKey(w http.ResponseWriter, r *http.Request) bool {
+	const sse, keyID = "X-Amz-Server-Side-Encryption", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id"
+	puts := r.Method == http.MethodPut && !r.URL.Query().Has("uploadId")
+	beginsUpload := r.Method == http.MethodPost && r.URL.Query().Has("uploads")
+	namesKey := r.Header.Get(sse) == "aws:kms" && r.Header.Get(keyID) == "key"
+	if namesKey != (puts || beginsUpload) {
+		problem(w, r, 403, "AccessDenied")
+		return true
+	}
+	if !namesKey {
+		return false
+	}
+	r.Header.Del(sse)
+	r.Header.Del(keyID)
+	if err := signAgain(r); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return true
+	}
+	return false
+}
+
+// signAgain signs a request that a quirk has changed. A presigned request keeps its time and its expiry.
+func signAgain(r *http.Request) error {
+	keys := sdk.Credentials{AccessKeyID: stack.S3.AccessKey, SecretAccessKey: stack.S3.SecretKey}
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping, o.DisableHeaderHoisting = true, true })
+	query := r.URL.Query()
+	if !query.Has("X-Amz-Signature") {
+		return signer.SignHTTP(r.Context(), keys, r, r.Header.Get("X-Amz-Content-Sha256"), "s3", stack.S3.Region, time.Now())
+	}
+	signedAt, err := time.Parse("20060102T150405Z", query.Get("X-Amz-Date"))
+	if err != nil {
+		return err
+	}
+	query.Del("X-Amz-Signature")
+	r.URL.RawQuery = query.Encode()
+	signed, _, err := signer.PresignHTTP(r.Context(), keys, r, "UNSIGNED-PAYLOAD", "s3", stack.S3.Region, signedAt)
+	if err == nil {
+		r.URL, err = url.Parse(signed)
+	}
+	return err
+}
+
+func TestAStoreWithoutKMSIsRefusedWithTheRemedy(t *testing.T) {
+	s := connect(t, store.Config{URL: stack.S3.URL, KMSKey: "key"}, store.Bucket{Name: "quirks"})
+	if _, err := s.Probe(t.Context()); err == nil || !strings.Contains(err.Error(), "leave out --s3-kms-key") {
+		t.Errorf("the probe returns %v", err)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"nova/core"
 	"nova/core/format"
+	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/tier"
-	"nova/prod/embedded"
 	"nova/prod/store"
 )
 
@@ -82,13 +82,10 @@ func TestProbeOfVersionedBuckets(t *testing.T) {
 	}
 }
 
-// The Versity gateway answers 412 to a conditional create over a delete marker.
 func TestADeleteMarkerIsNoObject(t *testing.T) {
 	tier.Processes(t)
-	server, err := embedded.StartVersityProcess(t.Context(), embedded.ProcessConfig{Buckets: []string{"kept"}, Versioned: true})
-	must(t, err)
-	t.Cleanup(func() { must(t, server.Stop()) })
-	e, err := store.Connect(store.Config{URL: server.S3.URL, AccessKey: server.S3.AccessKey, SecretKey: server.S3.SecretKey, InUse: true})
+	server := embeddedtest.StartBlockingMarkers(t, "kept")
+	e, err := store.Connect(store.Config{URL: server.URL, AccessKey: server.AccessKey, SecretKey: server.SecretKey, InUse: true})
 	must(t, err)
 	t.Cleanup(e.Close)
 	s, err := e.Store("kept", store.Bucket{Name: "kept"})

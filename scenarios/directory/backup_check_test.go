@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"nova/internal/testkit/bodies"
+	"nova/internal/testkit/embeddedtest"
 	"nova/internal/testkit/novabin"
 	"nova/internal/testkit/tier"
 	"nova/prod/client"
-	"nova/prod/embedded"
 	"nova/prod/mirror"
 	"nova/prod/s2"
 	"nova/prod/store"
@@ -135,17 +135,15 @@ func TestAnUnfitTargetIsRefusedAndReported(t *testing.T) {
 	}
 }
 
-// The Versity gateway answers a create over a delete marker as if the object existed.
+// This store answers a create over a delete marker as if the object existed.
 func TestACopyInAVersionedBucket(t *testing.T) {
 	tier.Processes(t)
 	r := newRig(t)
-	objects, err := embedded.StartVersityProcess(t.Context(), embedded.ProcessConfig{Buckets: []string{"kept"}, Versioned: true})
-	must(t, err)
-	t.Cleanup(func() { must(t, objects.Stop()) })
+	objects := embeddedtest.StartBlockingMarkers(t, "kept")
 	run := func(succeeds bool, says string, args ...string) {
 		t.Helper()
-		command := exec.CommandContext(t.Context(), string(r.nova), append(args, "--s3", objects.S3.URL)...)
-		command.Env = []string{"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=" + objects.S3.AccessKey, "AWS_SECRET_ACCESS_KEY=" + objects.S3.SecretKey}
+		command := exec.CommandContext(t.Context(), string(r.nova), append(args, "--s3", objects.URL)...)
+		command.Env = []string{"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=" + objects.AccessKey, "AWS_SECRET_ACCESS_KEY=" + objects.SecretKey}
 		if out, err := command.CombinedOutput(); (err == nil) != succeeds || !strings.Contains(string(out), says) {
 			t.Fatalf("nova %s: %v, want %q:\n%s", args, err, says, out)
 		}
@@ -166,7 +164,7 @@ func TestACopyInAVersionedBucket(t *testing.T) {
 
 	key, err := filepath.Rel(r.path("data/objects/local"), slot)
 	must(t, err)
-	bucket, err := mirror.Connect(store.Config{URL: objects.S3.URL, AccessKey: objects.S3.AccessKey, SecretKey: objects.S3.SecretKey, Prefix: "nova"}, "kept")
+	bucket, err := mirror.Connect(store.Config{URL: objects.URL, AccessKey: objects.AccessKey, SecretKey: objects.SecretKey, Prefix: "nova"}, "kept")
 	must(t, err)
 	defer bucket.Endpoint().Close()
 	_, err = bucket.Delete(t.Context(), []string{key})
