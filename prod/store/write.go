@@ -120,7 +120,7 @@ func (s *Store) copyPart(ctx context.Context, op *core.Op) (core.Reply, error) {
 		strays, wrong := at.guard.admitRequest(ctx)
 		if wrong == nil {
 			reply, err = s.copyFrom(ctx, op, copySource(at.bucket, s.e.prefix+from.Key), fmt.Sprintf("bytes=%d-%d", p.Off, p.Off+p.Len-1))
-			if reply.Outcome == core.Refused && reply.Val != driver.SourceAbsent { // Versioned stores have other codes for it.
+			if reply.Outcome == core.Refused && at.markersBlock.Load() { // Such a store takes a marker for an empty source.
 				if source, _ := at.headObject(ctx, s.e.prefix+from.Key); source.Outcome == core.Absent {
 					reply.Val = driver.SourceAbsent
 				}
@@ -148,7 +148,7 @@ func (s *Store) copyFrom(ctx context.Context, op *core.Op, source, rng string) (
 			s.noCopy.Store(true)
 		}
 		reply := core.Reply{Outcome: outcome(f)}
-		if f.Code == "NoSuchKey" {
+		if f.Code == "NoSuchKey" || f.Code == "NoSuchVersion" { // The latter is the Versity gateway's, in a versioned bucket.
 			reply.Val = driver.SourceAbsent
 		}
 		return reply, f
