@@ -8,7 +8,7 @@ import (
 )
 
 // reachFinder finds up to which slot a chain fits into Dials.StagedBytes, from the batch that is worked on.
-// It sums the whole slots that the batch markers name. The batch's own slots give only an estimate (stagedSlots),
+// It sums the slots that the batch markers name. The batch's own slots give only an estimate (stagedSlots),
 // and if they are larger than the later ones, that would have every stream rewritten twice in one round.
 //
 // If all fit, it takes the slots from the checkpoint on to be like those. A round includes a batch whose marker
@@ -51,10 +51,20 @@ func (f *reachFinder) find(t core.Turn, e *core.Env, era *SettleRewrite, batch *
 	return true
 }
 
-// add sums the slots of a batch, and reports whether all of them fit.
+// add sums the slots of a batch, and reports whether all of them fit. If the absorb has counted the batch, large chunks
+// and those of busy streams are left out, as they are when a round is chosen. Otherwise they would split the round.
 func (f *reachFinder) add(d *core.Dials, batch *format.BatchMarker) bool {
+	size := func(slot format.BatchSlot) int64 { return slot.Footer.Off + slot.Footer.Len + plan.StagedOverhead }
+	var whole int64
 	for _, slot := range batch.Slots {
-		f.bytes += slot.Footer.Off + slot.Footer.Len + plan.StagedOverhead
+		whole += size(slot)
+	}
+	quiet := whole
+	if batch.Load.Rows > 0 {
+		quiet = min(plan.QuietSize(d, batch.Load.Staged, batch.Load.Busy), whole)
+	}
+	for _, slot := range batch.Slots {
+		f.bytes += max(size(slot)*quiet/whole, 1)
 		if f.bytes > d.StagedBytes {
 			return false
 		}

@@ -44,7 +44,7 @@ type batch struct {
 	bytes   int64          // of its chunks
 	mixed   bool           // it has a large chunk
 
-	later []format.BatchSlot // the slots after it, whose markers the era has read for their sizes
+	later []format.BatchMarker // the batches after it, whose markers the era has read for their sizes
 
 	streamBytes map[string]int64 // by the key of each stream, as is the following; never ranged over
 	checked     map[string]bool  // it has a chunk at which its spread is checked
@@ -166,7 +166,7 @@ func (w *rewrites) replied(e *sim.Effect, r *core.Reply) {
 			if m, err := format.DecodeBatchMarker(row.Val); err == nil {
 				w.markers[keys.Slot(due.Star, due.Epoch, m.Slots[0].Slot)] = m
 				if b != nil && e.Path.Len() == jobLevel+2 {
-					b.later = append(b.later, m.Slots...)
+					b.later = append(b.later, m)
 				}
 			}
 		}
@@ -209,13 +209,30 @@ func (b *batch) slotsInCache(d *core.Dials) uint64 {
 	likeTheBatch := uint64(capacity * int64(len(b.Slots)) / own)
 	var fitting uint64
 	var bytes int64
-	for _, slot := range slices.Concat(b.Slots, b.later) {
-		if bytes += slot.Footer.Off + slot.Footer.Len + cacheOverhead; bytes > capacity {
-			return max(likeTheBatch, fitting)
+	for _, m := range append([]format.BatchMarker{b.BatchMarker}, b.later...) {
+		for i, size := range cachedSizes(d, &m) {
+			if bytes += size; bytes > capacity {
+				return max(likeTheBatch, fitting)
+			}
+			fitting = m.Slots[i].Slot + 1 - b.Slots[0].Slot
 		}
-		fitting = slot.Slot + 1 - b.Slots[0].Slot
 	}
 	return max(likeTheBatch, uint64(capacity*int64(fitting)/bytes))
+}
+
+// cachedSizes is what each slot of a batch takes of the room for quiet streams. A marker has that only as a sum.
+func cachedSizes(d *core.Dials, m *format.BatchMarker) (sizes []int64) {
+	var whole int64
+	for _, slot := range m.Slots {
+		sizes = append(sizes, slot.Footer.Off+slot.Footer.Len+cacheOverhead)
+		whole += sizes[len(sizes)-1]
+	}
+	if quiet := m.Load.Staged - min(m.Load.Busy, d.BusyBytes); m.Load.Rows > 0 && quiet < whole {
+		for i := range sizes {
+			sizes[i] = max(sizes[i]*quiet/whole, 1)
+		}
+	}
+	return sizes
 }
 
 // judgeWindow holds the refs that a member replaces to its era's share of the cache. A window that goes further
