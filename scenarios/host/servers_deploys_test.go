@@ -144,9 +144,11 @@ func TestOneSlowRequestDoesNotStopAServer(t *testing.T) {
 	bubble(t, oneBucket, func(l Life) Report {
 		return withAServer(l, func(d *deploys) {
 			for i, kind := range []func(*memstores.Request) bool{listsGenerations, readsIdentity} {
-				pause, delayed := d.pauseAfter(kind, 2)
-				if t.Log("the longest time between two acknowledgements is", pause); pause >= longestPause || !delayed {
-					t.Errorf("request %d was delayed: %t, and the server pauses for %v", i, delayed, pause)
+				for n := 1; n <= 4; n++ { // Others than the read lease send such requests too.
+					pause, delayed := d.pauseAfter(kind, n)
+					if t.Log("the longest time between two acknowledgements is", pause); pause >= longestPause || !delayed {
+						t.Errorf("request %d of kind %d was delayed: %t, and the server pauses for %v", n, i, delayed, pause)
+					}
 				}
 			}
 			d.slowListings()
