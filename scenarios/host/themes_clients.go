@@ -32,7 +32,11 @@ func (u *user) useGoClient([]*topic) {
 	if !u.createTopic(t, settings{}) {
 		return
 	}
-	c, err := client.New(pick(u.rng, "a,b", "b,a"), client.Over(u.over), client.Token(u.token), client.EncryptionKey(usersKey), client.Patience(patience))
+	options := []client.Option{client.Over(u.over), client.Token(u.token), client.EncryptionKey(usersKey), client.Patience(patience)}
+	if u.r.shape.servers == 1 { // It may be restarting, and a new client that reaches no server fails at once.
+		options = append(options, client.OnWait(func(error, time.Duration) {}))
+	}
+	c, err := client.New(pick(u.rng, "a,b", "b,a"), options...)
 	if err != nil {
 		panic(err)
 	}
