@@ -23,8 +23,8 @@ func TestThePageOfTheApplicationSeesARunEnd(t *testing.T) {
 	defer allowed.Close()
 	b := openBrowser(t)
 	u := newTerminal(t, "--allow-origin", allowed.URL)
-	page := strings.ReplaceAll(blocks(t, "../../docs/application.md", "html"), "http://127.0.0.1:7070", u.server)
-	site.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<!doctype html>"+page) })
+	page := exampleFile(t, "run.html", u.server)
+	site.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, page) })
 	u.does("", 0, "", "basin create agent-runs --create-on-append")
 	token := strings.TrimSpace(u.does("", 0, "", "token issue viewer -b agent-runs --stream acme/runs/1 --ops read"))
 

@@ -10,6 +10,16 @@ import (
 	"nova/internal/testkit/tier"
 )
 
+// exampleFile returns a file of docs/examples, with server in place of the default address.
+func exampleFile(t *testing.T, name, server string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../docs/examples/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.ReplaceAll(string(text), "http://127.0.0.1:7070", server)
+}
+
 func TestTheRecipesOfTheManual(t *testing.T) {
 	tier.Tools(t)
 	u := newTerminal(t)

@@ -150,12 +150,12 @@ func TestAnExportHasWhatWasJustAppended(t *testing.T) {
 	}
 }
 
-// The Python of docs/workers.md takes each record once, through a trim, a narrower prefix and a new stream of an old
+// docs/examples/worker.py takes each record once, through a trim, a narrower prefix and a new stream of an old
 // name. It goes on after a lost record.
 func TestTheWorkerInPython(t *testing.T) {
 	tier.Tools(t)
 	w := newWorkerShell(t)
-	loop := strings.ReplaceAll(blocks(t, workersPage, "python"), "http://127.0.0.1:7070", w.server)
+	loop := exampleFile(t, "worker.py", w.server)
 	w.must(os.WriteFile(filepath.Join(w.dir, "worker.py"), []byte(loop), 0o600))
 	w.must(os.WriteFile(filepath.Join(w.dir, "round.py"), []byte(oneRoundInPython), 0o600))
 	script, err := filepath.Abs("../../scenarios/clients/run.sh")
@@ -176,7 +176,7 @@ func TestTheWorkerInPython(t *testing.T) {
 	w.says(0, "(?s)'users/c': 1 records from 0 on are gone.*users/b new,users/c 2\n$", "LOST_RECORD=0 "+round)
 }
 
-// oneRoundInPython runs the page's main for one round, and prints its results.
+// oneRoundInPython runs the example's main for one round, and prints its results.
 const oneRoundInPython = `
 import asyncio, os
 os.chdir(os.path.dirname(__file__))

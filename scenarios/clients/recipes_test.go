@@ -28,7 +28,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// inManual returns the first group of a pattern's match in a page.
+// inManual returns the first group of a pattern's match in a file of docs.
 func inManual(t *testing.T, page, pattern string) string {
 	text, err := os.ReadFile("../../docs/" + page)
 	must(t, err)
@@ -104,7 +104,7 @@ func TestTheRecipesWorkTogetherUnderTheExampleLimits(t *testing.T) {
 		must(t, admin.Stream(client.DefaultBasin, name).Create(t.Context(), s2.StreamConfig{}))
 	}
 	acme, news := issue("acme", s2.ResourceSet{Prefix: new("acme/")}, s2.OpCreateStream, s2.OpAppend), s2.ResourceSet{Exact: new("news")}
-	page := []string{strings.ReplaceAll(inManual(t, "access.md", `(?s)<script type="module">(.*?)</script>`), "http://127.0.0.1:7070", server.URL)}
+	page := []string{strings.ReplaceAll(inManual(t, "examples/follow.html", `(?s)<script type="module">(.*?)</script>`), "http://127.0.0.1:7070", server.URL)}
 	for i := range int(server.Metric("nova_tenant_limit", "open-requests")) + 1 {
 		page = append(page, issue(fmt.Sprint("viewer", i), news, s2.OpRead))
 	}
