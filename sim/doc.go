@@ -6,7 +6,12 @@
 //	go test ./sim -seed 17 -v      makes one run, and prints what happened
 //	go test ./sim -seeds 0..1000   makes a thousand runs
 //
-// Both shrink their first failure, and print its story.
+// Both shrink their first failure, and print its story. Shrinking ends after 4 million effects and not after
+// some time, so the story is the same on every machine. With -seed, -lines 2000 also prints the end of the log.
+// Without a seed, go test runs all tests of the package, which write at most 16 MiB of replay files.
+//
+// docs/internals/simulator.md is the introduction. example_test.go shows how another module runs machines of
+// its own in the simulator.
 //
 // # A run
 //
@@ -52,6 +57,23 @@
 //	tour          lets a run strike at its share of all crash points
 //	mark          a note that a machine counts (core.Note): a cut may follow the turn
 //	crash table   the cuts that the specification lists, and why each does no harm
+//
+// "nova help sim run" says how to name a target, and which faults it can have.
+//
+// # The crash table
+//
+// faults.Table says of each row why the crash does no harm. In the names of the rows, to arm a marker is to write
+// it, and to resolve it is to remove it. To commit is to write the ref of a new object, and to kill a ref is to drop
+// it. Three rows need more explanation:
+//
+//   - lost-race: two auditors can attempt the same rewrite at once. They then share one intent, and compute the
+//     same key. The store accepts only the first write. If the winner has copied fewer records than the loser had
+//     planned, the rest stay in their slots for a later rewrite.
+//   - armed-before-kill: the specification schedules the reap-check first, and drops the ref afterwards. Nova does
+//     both in one transaction, so no crash can fall between them. The row counts the two nearest cases: a crash
+//     just before that transaction, and one during a reap-check that finds a live chunk.
+//   - unconfirmed-probe: the crash falls between the two probes of a reap-check. The marker that schedules the
+//     second probe is called confirmed, although the confirmation is still to come.
 //
 // # Records and excuses
 //
@@ -114,6 +136,50 @@
 // injects a different fault the first, second, fourth and eighth time that a process passes each.
 // Twelve consecutive tours cover every crash point. Each tour also cuts at every row of the crash table.
 //
+// Two in five of the runs that may lose the metastore have one bucket, and so has one in five of the others. The
+// rest have three buckets of each class.
+//
+// # The checks
+//
+// Besides the invariants of core/law and package checks, these judge a run:
+//
+//   - The reference model (internal/oracle) is a stream without faults. Every answer and row is compared with it.
+//   - Rules (internal/restores/rules.go, package checks) judge a decision where it is made: the floor, a prune, the
+//     lease, a handover, a new chain's stores, and the absorb.
+//   - internal/lateness judges each pass of an auditor that meets no fault: how long it sleeps, which markers it
+//     leaves, and what it keeps waiting. It also judges when a teardown begins a round of rewrites.
+//   - A trial (internal/trials) runs one machine on a damaged copy of the cluster, and demands the exact verdict.
+//   - The scrub (internal/scrubs) reads the run's rows and objects between their changes. It writes rows of its own,
+//     so it changes no run. In half of the runs it also sees objects that are lost, damaged or leaked.
+//   - The erasure time (internal/erasures) is kept beside the run in the same way, and compared with the footer of
+//     every object.
+//   - The guard (core/guard) judges each write and delete of an auditor. An objection fails the run.
+//
+// # What runs do not check
+//
+// A passing run says nothing about the following:
+//
+//   - Backups in bounded models and scripts. Those have no gate, change log, floor, late sweep or poll of damage/.
+//   - What follows from a report of the scrub. The run's auditors do not see the scrub's rows. Host seeds run both
+//     together.
+//   - A restore after the loss of a settled object was accepted. Seeds that lose the metastore accept a loss only
+//     after the restore.
+//   - A star whose clock is ahead by more than the skew. Only a recovery, in a copy of the buckets, meets the dates
+//     of such a star.
+//   - The loss of a slot together with the only proof that it existed, in a running cluster. Trials check where a
+//     settlement then sets the cut, and what it reports.
+//   - Which damaged answer has caused a failure. An answer that is damaged on its way excuses the job that got it,
+//     and all requests that its process has open. So does a lost or damaged object. After a damaged answer, a star
+//     may also give up the streams that it opens, until it first writes to a new epoch. The records that a read
+//     returns are always compared.
+//   - Which deletion has left an open undecided. Any deletion or decommission of the run explains it, since either
+//     may remove rows during a settlement.
+//   - The exact cause of a retryable error in a host seed (scenarios/host/reach.go).
+//   - The exact tail that an open returns while appends are in flight, or after a deletion. The API does not show it.
+//   - That all work of a bounded model ends, beyond the model's horizon.
+//   - Repeated work, beyond the rules of the reference model.
+//   - How long a job takes, and how soon a read, a deletion or several chains together cause a rewrite.
+//
 // # Determinism
 //
 // A seed's log is the same to the byte in every process, whatever the number of processors, with and
@@ -145,10 +211,10 @@
 //
 //	world      the models of the object stores and of the metastore
 //	clients    stars, auditors, clients and operators: the scene Nova
-//	checks     the laws of a run (docs/internals/laws.md), and the ledger of what clients were told
+//	checks     the laws of a run (docs/internals/simulator.md), and the ledger of what clients were told
 //	record     a run as data: written, read and replayed
 //	coverage   what many runs have reached, and what they should have
-//	shrink, story, html   a record made short, told as a story, and shown (docs/internals/reproduce.md)
+//	shrink, story, html   a record made short, told as a story, and shown
 //	explore    small worlds, of which every state is visited
 //	replay     a journal of production, replayed and continued
 //	internal/oracle     compares answers and rows with the reference model of a stream

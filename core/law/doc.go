@@ -34,7 +34,7 @@
 //
 // # Further clauses
 //
-// Beyond docs/internals/laws.md, this package and sim/checks require:
+// Beyond the list in docs/internals/simulator.md, this package and sim/checks require:
 //
 //   - Of 3: an acknowledged record without a ref is in a committed slot at or above the checkpoint of
 //     an unsettled chain. No catalog entry marks a record above the watermark as dead, or any record as
@@ -75,4 +75,19 @@
 // Stragglers. In half of the runs a write may land up to 17 request lifetimes late, with or without an
 // answer. For such writes alone, the rows that lead the late sweep (decision 0120) to them count as
 // watchers, and a deleted output's key may get other bytes. Invariant 8 requires that they go.
+//
+// The erasure time. At rest it has passed every deletion. A violation counts as one of invariant 1.
+//
+// # Restores
+//
+// A run that loses the metastore also requires the following:
+//
+//   - Each retained backup can be restored.
+//   - The sweep after a restore deletes nothing that a retained backup may name, and no only copy is deleted.
+//   - A restore keeps each cut that its backup or the change log has.
+//   - A restore reports each loss and each wrong date that the buckets prove. It names a lost object of the change
+//     log if a later object or a slot has followed it.
+//   - An old snapshot of the metastore is either refused or violates nothing.
+//   - If a restore does not wait for all old writes, the old cluster deletes nothing that the restored backup needs,
+//     and no old star answers a request for a tail once the new servers have started.
 package law

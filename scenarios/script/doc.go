@@ -87,4 +87,18 @@
 //	expect rows|objects|uploads PREFIX N  so many stand
 //	expect acked B/N N                    so many of its records are acknowledged
 //	expect rest                           nothing is left but clocks
+//
+// # Every effect
+//
+// A script covers one order of events. The tests of this package cover the others systematically:
+//
+//   - TestEveryCut crashes each duty, a decommission, an absorb, an open and an append at every effect: before it,
+//     after it, without its reply, and with the request still in flight.
+//   - TestEveryError refuses each effect, or leaves it without an answer. The effect has then landed, has not, or
+//     lands later.
+//   - TestEveryPairOfCuts, TestEveryErrorAndCut and TestEveryPairOfErrors inject two such faults. make test-all runs a
+//     share of all pairs, make soak a seventh, and make sweep all.
+//
+// The invariants must hold after every change, all work must end, and further passes must write nothing. The number
+// of points is recorded, so that a loss of coverage is noticed.
 package script

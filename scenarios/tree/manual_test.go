@@ -19,31 +19,34 @@ func pageText(t *testing.T, page string) string {
 	return string(text)
 }
 
-// The glossary prints each term in bold, once.
+// The glossaries of the users and of the contributors together print each term in bold, once.
 func TestATermHasOneMeaning(t *testing.T) {
 	t.Chdir(root)
-	terms := map[string]bool{}
-	for _, term := range glossaryTerm.FindAllString(strings.ToLower(pageText(t, "docs/reference/words.md")), -1) {
-		if terms[term] {
-			t.Errorf("the glossary gives %s two meanings", term)
+	definedIn := map[string]string{}
+	for _, page := range []string{"docs/concepts.md", "ARCHITECTURE.md"} {
+		_, glossary, _ := strings.Cut(pageText(t, page), "\n## Glossary\n")
+		glossary, _, _ = strings.Cut(glossary, "\n## ")
+		terms := glossaryTerm.FindAllString(strings.ToLower(glossary), -1)
+		if len(terms) == 0 {
+			t.Errorf("%s has no glossary with terms in bold", page)
 		}
-		terms[term] = true
-	}
-	if len(terms) == 0 {
-		t.Error("the glossary has no term in bold")
+		for _, term := range terms {
+			if other, isDefined := definedIn[term]; isDefined {
+				t.Errorf("%s defines %s, which %s has already defined", page, term, other)
+			}
+			definedIn[term] = page
+		}
 	}
 }
 
-// releasedPages are the pages of docs to which released programs and alert rules send their users.
+// releasedPages are the pages of docs that the messages, help, deployment files and alert rules of release 0.13 name.
 const releasedPages = `
-	access alerts/NovaBacklogGrowing alerts/NovaBackupStale alerts/NovaClientsWait alerts/NovaCopyDamaged
-	alerts/NovaCredentials alerts/NovaDutyBehind alerts/NovaEtcdAway alerts/NovaEtcdFilling alerts/NovaEtcdFull
-	alerts/NovaEtcdNotCompacted alerts/NovaFewReplicas alerts/NovaGuardObjects alerts/NovaInvariantViolated
-	alerts/NovaMarkersParked alerts/NovaNoAuditor alerts/NovaRecordsMissing alerts/NovaStoreAway api backup
-	decisions/0120-stragglers decisions/0160-damage decisions/0180-absorb-by-load decisions/0240-reclaiming
-	decisions/0280-copies-of-the-objects losses metastores operate
-	alerts/NovaBackupCopy alerts/NovaBucketUnsafe alerts/NovaRecoveryUnfinished
-	operations/install operations/kubernetes operations/proxies serve servers stores`
+	alerts/NovaBacklogGrowing alerts/NovaBackupCopy alerts/NovaBackupStale alerts/NovaBucketUnsafe
+	alerts/NovaClientsWait alerts/NovaCopyDamaged alerts/NovaCredentials alerts/NovaDutyBehind alerts/NovaEtcdAway
+	alerts/NovaEtcdFilling alerts/NovaEtcdFull alerts/NovaEtcdNotCompacted alerts/NovaFewReplicas
+	alerts/NovaGuardObjects alerts/NovaInvariantViolated alerts/NovaMarkersParked alerts/NovaNoAuditor
+	alerts/NovaRecordsMissing alerts/NovaRecoveryUnfinished alerts/NovaStoreAway alerts/NovaVacuumBlocked
+	deleting operations/install operations/kubernetes stores`
 
 func TestThePagesThatReleasesNameExist(t *testing.T) {
 	t.Chdir(root)

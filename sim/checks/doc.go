@@ -1,4 +1,4 @@
-// Package checks is the laws of a run (docs/internals/laws.md), as far as they need more than the
+// Package checks is the laws of a run (docs/internals/simulator.md), as far as they need more than the
 // world at one instant. Judge holds a run to package core/law, which judges as nova verify
 // does, and beside it to what only a simulator knows:
 //

@@ -12,7 +12,36 @@
 //
 // # The header
 //
-// sim/README.md shows a record.
+// This record is shrunk, and its dials are abbreviated:
+//
+//	nova-record 3
+//	seed 3
+//	plan cut-upload=150000 restart-never=120000 lost-reply=5000 slow=2500 pause=500 lease-lost=4000
+//	planted trim-cursor-without-a-compare
+//	commit -
+//	go go1.27.5
+//	effects 0
+//	instant false
+//	sum 91b40fb099caecf8
+//	breach law=5 "chain/star-1/0000000000000001/trim: trimmed fell"
+//	dials {"ReadGrace":2400,"PlanTTL":1200, … ,"FarAhead":34560000000}
+//	options {"Leases":true}
+//	world repeat-complete=ok late-parts=false
+//	actor star-1 star class=1
+//	actor auditor-0 auditor class=0
+//	actor auditor-1 blind class=0
+//	choices 8
+//	1800 ask 4 create bucket=b0 name=n1
+//	2791 ask 5 open star=star-1 stream=client-4
+//	4747 ask 12 append star=star-1 chunk=client-4:4:9:-45:-26:6
+//	6050 start auditor-0/2 number=11
+//	6350 ask 23 append star=star-1 chunk=client-4:3:17:-71:-57:14
+//	8514 calm
+//	11912 land auditor-1/1 5.0 txn chain/star-1/0000000000000001/trim ~1 reply
+//	11912 end
+//	end a57ccc93
+//
+// The lines before the choices are:
 //
 //   - nova-record: the format version; a build refuses any other.
 //   - seed, plan, effects, instant: the run's inputs (effects 0: chosen by the seed); the plan has the

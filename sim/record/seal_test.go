@@ -158,15 +158,15 @@ func TestRecordNamesItsCommit(t *testing.T) {
 	}
 }
 
-// The record that sim/README.md shows has every fact, one a line, in the order in
+// The record that the package comment shows has every fact, one a line, in the order in
 // which they are written.
 func TestTheRecordInTheGuide(t *testing.T) {
-	guide, err := os.ReadFile(filepath.Join("..", "README.md"))
+	guide, err := os.ReadFile("doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, shown, _ := strings.Cut(string(guide), "\n\n```\n")
-	shown, _, _ = strings.Cut(shown, "```")
+	block := regexp.MustCompile(`(?m)^//\tnova-record .*\n(//\t.*\n)+`).FindString(string(guide))
+	shown := strings.ReplaceAll(block, "//\t", "")
 	keys := func(text string) (out []string) {
 		for l := range strings.Lines(text) {
 			key, _, _ := strings.Cut(strings.TrimSpace(l), " ")

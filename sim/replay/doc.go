@@ -10,6 +10,10 @@
 // From any turn of a journal, the simulator can also continue: with the machines as they
 // were, the world as far as the journal knows it, and faults of one's choice.
 //
+// A journal does not cover the gate, backups, restores, scrubs, the erasure watch, basins, tokens, or operators'
+// commands other than a decommission. It never blocks its process. Turns that cannot be buffered or written are
+// dropped, and counted in nova_journal_dropped_total.
+//
 // # Divergence and missing data
 //
 // Replay steps each recorded machine through its turns. It compares the set of effects at every turn,
@@ -46,6 +50,9 @@
 // once a later reply shows it.
 //
 // The guard (core/guard) also judges each auditor's jobs. It needs only the turns of the job itself.
+//
+// After a violation or an objection, a replay tries up to 24 seeds from the start of that job. It saves the first
+// run that repeats the failure as a record.
 //
 // --key lists the turns that read or write an object or a row, with their time, step and outcome. Part
 // of a key will do, with or without the leading zeros of its numbers. Given an object's whole key, the

@@ -1,9 +1,3 @@
-// Package loads draws what clients and operators do over hours or days, and holds the cost to bounds that
-// apply to every load. Only tests use it.
-//
-// A test performs the Steps of a Load on its own cluster, each when it is due and the one before has ended. It
-// tells a Judge of each step, lets it sample the stores at every poll, and ends with Judge.Report. No fault is
-// injected, and the rates are far below those of an auditor. How often streams are rewritten is judged by Twins.
 package loads
 
 import (

@@ -1,11 +1,3 @@
-// Package steptest runs one component through steps that rapid draws, in simulated time. Only tests use it.
-//
-// A test gives the component neighbours in memory, which answer through Call. It adds its steps, and calls
-// Run with its invariants. An invariant must hold in every order of goroutines. A Watch and a Coverage add the
-// rules that hold for every component.
-//
-// A case also draws that order, its schedule. Under the runtime that make components builds, the seed thus decides
-// the whole run. With plain go test and the race detector the seed gives the same draws, but Go chooses the order.
 package steptest
 
 import (

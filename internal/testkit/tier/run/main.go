@@ -1,13 +1,3 @@
-// Run runs the tests of one tier, or a round of make soak, from the root of the module:
-//
-//	go run ./internal/testkit/tier/run TIER [-properties] [FLAGS OF GO TEST]
-//	go run ./internal/testkit/tier/run soak [-for DURATION] [-only REGEXP] [-dir FOLDER]
-//
-// It builds only the packages that have such tests, and with -race only the concurrent ones. -properties
-// selects the tests that use rapid, except those of components. It ends with the command that repeats each failure.
-//
-// If NOVA_TEST_TIMES names a file, each test's time is appended to it. If NOVA_TEST_BINARIES names a folder, the
-// test binaries are kept there, so that the next tier does not link them again.
 package main
 
 import (
