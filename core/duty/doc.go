@@ -9,7 +9,7 @@
 // After Again and Broken it postpones the marker. A marker whose duty has ended Broken several times
 // is parked, for an operator.
 //
-// Comments write transactions in the notation of docs/internals/protocols.md. M is the duty's marker.
+// Comments use the notation and the vocabulary of docs/internals/protocols.md. M is the duty's marker.
 // The comment above each duty names its steps by their constants, and says what a crash leaves.
 //
 // core.AtStep tells the host at which step a machine stands, and returns that step.
@@ -21,21 +21,24 @@
 //
 // # Drains
 //
-// Each queue has one drain machine: for each shard held, scan ripe rows by pages, run a duty machine
-// for each, DrainWidth at a time; Done → next. Again → { M@ ; −M, +M at now+backoff with attempts+1 }
-// (denorm: the schedule row and Ready move; orphan: the schedule row). Broken → the same until
-// ParkAfter, then { M@ ; −M, +park/{duty}/{key} }; denorm: the due row stays, flagged Parked, only its
-// schedule row goes; orphan: the due row stays as well. Parked is still a watcher. A put that is
-// refused leaves the marker where it is.
+// Each queue has one drain. It scans the ripe markers of each shard that its auditor holds, a page at
+// a time, and runs the duty for DrainWidth markers at once.
 //
-// If nothing is ripe: Wait(min(next ripe, now+PollEvery)). Each marker of a pass keeps the next pass
-// away for a second, up to PollEvery, counted from the start of the pass. So a busy queue is scanned
-// every five seconds, however many markers ripen. After the first page of a pass, retention and
+//   - After Again it postpones the marker: { M@ ; −M, +M at now+backoff with attempts+1 }. A batch
+//     marker or an intent keeps its key, and its schedule row moves instead.
+//   - After Broken it does the same, until the marker has failed ParkAfter times. It then parks the
+//     marker: { M@ ; −M, +park/{duty}/{key} }. A batch marker or an intent stays, and only loses its
+//     schedule row. A batch marker also gets the flag Parked. A parked marker is still a watcher.
+//   - If the metastore refuses such a put, the marker stays where it is.
+//
+// If nothing is ripe, the drain waits for the next marker, but for PollEvery at most. Each marker of a
+// pass delays the next pass by a second, up to PollEvery from the start of the pass. So a busy queue is
+// scanned every five seconds, however many markers ripen. After the first page of a pass, retention and
 // teardown run 16 × DrainWidth markers at a time.
 //
 // Once per BackoffMax the drain scans for markers dated further ahead than a correct clock allows
-// (plan.FarthestAhead), and reschedules them: { M@ ; −M, +M as if armed now }, a confirmed reap-check
-// as an unconfirmed one (decision 0042).
+// (plan.FarthestAhead), and reschedules them: { M@ ; −M, +M as if armed now }. A confirmed reap-check
+// becomes an unconfirmed one (decision 0042).
 //
 // While auditor/*/pause/{queue} exists, drains start no work from that queue. The row is leased. A
 // drain reads it at the start of each pass, and every PollEvery during a long one.

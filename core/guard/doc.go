@@ -44,4 +44,25 @@
 // A job keeps the last page of refs that it has read of a stream, or in a settle rewrite the refs of
 // one output. Earlier pages are folded into ranges. A settle rewrite also keeps about 200 bytes for each
 // stream of its batches.
+//
+// # Why it works this way
+//
+// These reasons belong to decision 0260.
+//
+//   - A change of a protocol must be written twice, in the duty and here. That is the price of a
+//     second opinion.
+//   - The guard refuses a mutation, and does not park the marker. Duties try again later after a
+//     refusal, so a race ends by itself, and so does a bug once it is fixed. A parked marker would
+//     need an operator after the fix.
+//   - It lets nothing pass unjudged. If it expects a transaction's compare to fail, it answers with
+//     a conflict and sends nothing, because its expectation could be wrong.
+//   - In the simulator it refuses nothing, and its objection fails a run only if no invariant does.
+//     A seed is then the same run with and without the guard, and neither can hide a gap in the other.
+//   - Incident files are in the bucket, because a container may have no disk, and the metastore's
+//     space is scarce. Only nova incident reads them.
+//   - An incident file has the turns of only one job, and a replay needs all turns of a process. So
+//     the file's replies become the world of a simulated run, in which a new auditor meets the same
+//     marker. A bug that needs a race may not repeat there. A journal then has more.
+//   - Stars are not guarded. They delete no records, and their transactions are on the path of
+//     every append.
 package guard

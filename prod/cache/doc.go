@@ -25,4 +25,18 @@
 // is safe because a delete names what never returns; a copy may then live on for
 // Config.Life. It holds bytes that were right when they were read, and objects
 // never change.
+//
+// An error for one key inside an instance's answer is the store's, and is passed on. If the
+// instance does not learn the outcome of a delete, it leaves the key uncached for Config.Life.
+// Nova's own reads and writes do not go through the cache.
+//
+// # Rejected alternatives
+//
+// These belong to decision 0028.
+//
+//   - If every instance were told of every delete, one that is down would either hold up all
+//     deletes or be skipped silently.
+//   - If no delete were sent without an answer from the cache, a dead cache would stop all deletion.
+//   - Remembering the keys that an instance has missed would need a second queue, for bytes that
+//     never change and soon expire.
 package cache

@@ -28,4 +28,18 @@
 //
 // One gateway fits in a process: a second Start is refused until the first
 // stack is closed.
+//
+// # Why versitygw
+//
+// The gateway is versitygw (decision 0005). It can be imported, starts in a fraction of a second,
+// honours If-None-Match on a PUT and on the completion of an upload, copies ranges into parts, and
+// refuses parts that are too short. It answers a repeated conditional completion with 200, where
+// other servers answer 412 or 404. Nova trusts neither answer, and reads the object back.
+//
+// These servers were rejected:
+//
+//   - gofakes3 ignores the condition on a completion, and stores the framing of checksums as data.
+//   - SeaweedFS fails two conformance cases, and is slow to build and to start.
+//   - MinIO is not maintained any more, and has the AGPL.
+//   - rclone serve has weak multipart uploads.
 package embedded

@@ -15,4 +15,16 @@
 //
 // A journal holds no record data. Chunk bytes never enter the machines, and where an object's tail is
 // read for its footer, everything before the footer is written as zeros.
+//
+// A new root machine needs a role in package transcript before it can be recorded.
+//
+// # Rejected alternatives
+//
+// These belong to decision 0050.
+//
+//   - If a machine were recorded only from its start, a replay would need every segment since.
+//   - A record of the requests at the stores would not show what a machine was told before it
+//     went wrong, and it would hold the bytes of records.
+//   - A copy of the metastore at each start would let a replay check more invariants, but each
+//     start would have to read the whole cluster.
 package journal
