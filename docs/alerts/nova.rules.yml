@@ -7,14 +7,14 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "Store {{ $labels.of }} does not answer"
+          summary: "Bucket {{ $labels.of }} is unavailable"
           runbook: docs/alerts/NovaStoreAway.md
       - alert: NovaFewReplicas
         expr: max by (star) (nova_star_replicas_configured - nova_star_replicas) > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Star {{ $labels.star }} writes fewer replicas than configured"
+          summary: "Server {{ $labels.star }} writes fewer replicas than configured"
           runbook: docs/alerts/NovaFewReplicas.md
       - alert: NovaEtcdAway
         expr: max(nova_outage{of="etcd"}) == 1
@@ -35,7 +35,7 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "No auditor tells a backlog: garbage stays, and slots are not rewritten"
+          summary: "No auditor reports its backlog: nothing may be compacting or deleting"
           runbook: docs/alerts/NovaNoAuditor.md
       # Deletes wait for up to two backups, and get twice that time.
       - alert: NovaDutyBehind
@@ -43,39 +43,39 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "Duty {{ $labels.queue }} is behind by {{ $value | humanizeDuration }}"
+          summary: "Background job {{ $labels.queue }} is behind by {{ $value | humanizeDuration }}"
           runbook: docs/alerts/NovaDutyBehind.md
       - alert: NovaBacklogGrowing
         expr: sum by (queue) (nova_queue_backlog_growth) > 0
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "The backlog of duty {{ $labels.queue }} has grown for minutes"
+          summary: "The backlog of background job {{ $labels.queue }} has grown for minutes"
           runbook: docs/alerts/NovaBacklogGrowing.md
       - alert: NovaMarkersParked
         expr: sum by (queue) (nova_queue_parked) > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} markers of duty {{ $labels.queue }} failed for good"
+          summary: "{{ $value }} tasks of background job {{ $labels.queue }} have failed and are parked"
           runbook: docs/alerts/NovaMarkersParked.md
       - alert: NovaRecordsMissing
         expr: max(nova_damage_records) > 0 or sum(increase(nova_auditor_slots_missing_total[15m])) > 0
         labels: {severity: page}
         annotations:
-          summary: "Records have no intact copy in any store"
+          summary: "Records have no intact copy in any bucket"
           runbook: docs/alerts/NovaRecordsMissing.md
       - alert: NovaCopyDamaged
         expr: max(max_over_time(nova_damage_copies[1h])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "A store has lost or damaged its copy of a slot, a backup or the change log"
+          summary: "A bucket has lost or damaged its copy of a shared object, a backup or the change log"
           runbook: docs/alerts/NovaCopyDamaged.md
       - alert: NovaInvariantViolated
         expr: max(last_over_time(nova_invariant_violations[10m])) > 0 or max(last_over_time(nova_scrub_findings[10m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "A scrub has found {{ $value }} violations of the invariants"
+          summary: "The scrub or nova verify has found {{ $value }} violations of the invariants"
           runbook: docs/alerts/NovaInvariantViolated.md
       - alert: NovaScrubOverdue
         expr: min(last_over_time(nova_scrub_age_seconds[10m])) > 8 * 24 * 3600
@@ -100,13 +100,13 @@ groups:
         annotations:
           summary: "The metastore uses {{ $value | humanizePercentage }} of its quota: appends are refused from 80%"
           runbook: docs/alerts/NovaEtcdFilling.md
-      # With etcd, the heap falls with each round of rewrites.
+      # With etcd, the heap falls with each full compaction.
       - alert: NovaEtcdFilling
         expr: max_over_time(nova_heap_used_ratio[10m]) >= 0.65
         for: 12m
         labels: {severity: ticket}
         annotations:
-          summary: "A server with the metastore inside is short of memory: double --memory-mib"
+          summary: "A server with --data is short of memory: double --memory-mib"
           runbook: docs/alerts/NovaEtcdFilling.md
       - alert: NovaEtcdFilling
         expr: nova_disk_free < 1.5 * nova_disk_reserve
@@ -127,14 +127,14 @@ groups:
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: "An old transaction or a slot holds back PostgreSQL's vacuum: requests get slower"
+          summary: "An old transaction or a replication slot holds back PostgreSQL's vacuum: requests get slower"
           runbook: docs/alerts/NovaVacuumBlocked.md
       - alert: NovaBackupStale
         expr: min(nova_backup_age_seconds) > 12 * max(nova_backup_interval_seconds)
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "etcd is not being backed up: garbage stays"
+          summary: "The metastore is not being backed up: garbage accumulates"
           runbook: docs/alerts/NovaBackupStale.md
       - alert: NovaBackupCopy
         expr: min(nova_backup_copy_age_seconds < +Inf) > 2 * 24 * 3600 or max(nova_backup_copy_failures) > 0

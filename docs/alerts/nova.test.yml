@@ -2,7 +2,7 @@
 rule_files: [nova.rules.yml]
 evaluation_interval: 15s
 tests:
-  # A store is away for a minute: that alert and no other.
+  # A bucket is unavailable for a minute: that alert and no other.
   - interval: 15s
     input_series:
       - {series: 'nova_outage{of="nova-standard",instance="a"}', values: '0x3 1x4 0x20'}
@@ -20,7 +20,7 @@ tests:
         alertname: NovaStoreAway
         exp_alerts:
           - exp_labels: {severity: page, of: nova-standard}
-            exp_annotations: {summary: "Store nova-standard does not answer", runbook: docs/alerts/NovaStoreAway.md}
+            exp_annotations: {summary: "Bucket nova-standard is unavailable", runbook: docs/alerts/NovaStoreAway.md}
       - {eval_time: 1m45s, alertname: NovaEtcdAway}
       - {eval_time: 1m45s, alertname: NovaEtcdFull}
       - {eval_time: 1m45s, alertname: NovaNoAuditor}
@@ -28,7 +28,7 @@ tests:
       - {eval_time: 1m45s, alertname: NovaMarkersParked}
       - {eval_time: 1m45s, alertname: NovaRecordsMissing}
       - {eval_time: 5m, alertname: NovaStoreAway}
-  # With rare backups, deletes wait for hours, and rewrites must not.
+  # With rare backups, deletes wait for hours, and compaction must not.
   - interval: 1m
     input_series:
       - {series: 'nova_backup_interval_seconds{instance="a"}', values: '7200x20'}
@@ -39,7 +39,7 @@ tests:
         alertname: NovaDutyBehind
         exp_alerts:
           - exp_labels: {severity: ticket, queue: denorm}
-            exp_annotations: {summary: "Duty denorm is behind by 3h 0m 0s", runbook: docs/alerts/NovaDutyBehind.md}
+            exp_annotations: {summary: "Background job denorm is behind by 3h 0m 0s", runbook: docs/alerts/NovaDutyBehind.md}
   # One backlog grows for a while, and another does not.
   - interval: 1m
     input_series:
@@ -51,9 +51,9 @@ tests:
         alertname: NovaBacklogGrowing
         exp_alerts:
           - exp_labels: {severity: ticket, queue: retention}
-            exp_annotations: {summary: "The backlog of duty retention has grown for minutes", runbook: docs/alerts/NovaBacklogGrowing.md}
+            exp_annotations: {summary: "The backlog of background job retention has grown for minutes", runbook: docs/alerts/NovaBacklogGrowing.md}
       - {eval_time: 9m, alertname: NovaBacklogGrowing}
-  # Nobody audits, and what failed for good waits.
+  # Nobody audits, and parked tasks wait.
   - interval: 1m
     input_series:
       - {series: 'nova_queue_parked{queue="reap",instance="a"}', values: '2x20'}
@@ -64,17 +64,17 @@ tests:
         alertname: NovaNoAuditor
         exp_alerts:
           - exp_labels: {severity: ticket}
-            exp_annotations: {summary: "No auditor tells a backlog: garbage stays, and slots are not rewritten", runbook: docs/alerts/NovaNoAuditor.md}
+            exp_annotations: {summary: "No auditor reports its backlog: nothing may be compacting or deleting", runbook: docs/alerts/NovaNoAuditor.md}
       - eval_time: 15m
         alertname: NovaMarkersParked
         exp_alerts:
           - exp_labels: {severity: ticket, queue: reap}
-            exp_annotations: {summary: "3 markers of duty reap failed for good", runbook: docs/alerts/NovaMarkersParked.md}
+            exp_annotations: {summary: "3 tasks of background job reap have failed and are parked", runbook: docs/alerts/NovaMarkersParked.md}
       - eval_time: 10m
         alertname: NovaRecordsMissing
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: "Records have no intact copy in any store", runbook: docs/alerts/NovaRecordsMissing.md}
+            exp_annotations: {summary: "Records have no intact copy in any bucket", runbook: docs/alerts/NovaRecordsMissing.md}
   # A reader has met a damaged object, which is put back. A scrub has found a damaged replica.
   - interval: 1m
     input_series:
@@ -85,13 +85,13 @@ tests:
         alertname: NovaRecordsMissing
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: "Records have no intact copy in any store", runbook: docs/alerts/NovaRecordsMissing.md}
+            exp_annotations: {summary: "Records have no intact copy in any bucket", runbook: docs/alerts/NovaRecordsMissing.md}
       - {eval_time: 10m, alertname: NovaRecordsMissing}
       - eval_time: 10m
         alertname: NovaCopyDamaged
         exp_alerts:
           - exp_labels: {severity: ticket}
-            exp_annotations: {summary: "A store has lost or damaged its copy of a slot, a backup or the change log", runbook: docs/alerts/NovaCopyDamaged.md}
+            exp_annotations: {summary: "A bucket has lost or damaged its copy of a shared object, a backup or the change log", runbook: docs/alerts/NovaCopyDamaged.md}
   # A scrub finds three leaked objects. Some scrapes lack the metric. Then the objects are reclaimed.
   - interval: 1m
     input_series:
@@ -102,7 +102,7 @@ tests:
         alertname: NovaInvariantViolated
         exp_alerts: &violated
           - exp_labels: {severity: ticket}
-            exp_annotations: {summary: "A scrub has found 3 violations of the invariants", runbook: docs/alerts/NovaInvariantViolated.md}
+            exp_annotations: {summary: "The scrub or nova verify has found 3 violations of the invariants", runbook: docs/alerts/NovaInvariantViolated.md}
       - {eval_time: 70m, alertname: NovaInvariantViolated, exp_alerts: *violated}
       - {eval_time: 75m, alertname: NovaInvariantViolated}
   # The auditors' scrub becomes overdue. Then its pass ends, with three findings.
@@ -168,9 +168,9 @@ tests:
         alertname: NovaVacuumBlocked
         exp_alerts:
           - exp_labels: {severity: ticket}
-            exp_annotations: {summary: "An old transaction or a slot holds back PostgreSQL's vacuum: requests get slower", runbook: docs/alerts/NovaVacuumBlocked.md}
+            exp_annotations: {summary: "An old transaction or a replication slot holds back PostgreSQL's vacuum: requests get slower", runbook: docs/alerts/NovaVacuumBlocked.md}
       - {eval_time: 145m, alertname: NovaVacuumBlocked}
-  # One star goes without a bucket for ten minutes, and another for two.
+  # One server goes without a bucket for ten minutes, and another for two.
   - interval: 1m
     input_series:
       - {series: 'nova_star_replicas{star="a",instance="a"}', values: '2 1x9 2x10'}
@@ -183,7 +183,7 @@ tests:
         alertname: NovaFewReplicas
         exp_alerts:
           - exp_labels: {severity: ticket, star: a}
-            exp_annotations: {summary: "Star a writes fewer replicas than configured", runbook: docs/alerts/NovaFewReplicas.md}
+            exp_annotations: {summary: "Server a writes fewer replicas than configured", runbook: docs/alerts/NovaFewReplicas.md}
       - {eval_time: 13m, alertname: NovaFewReplicas}
   # Backups stop.
   - interval: 1m
@@ -196,7 +196,7 @@ tests:
         alertname: NovaBackupStale
         exp_alerts:
           - exp_labels: {severity: ticket}
-            exp_annotations: {summary: "etcd is not being backed up: garbage stays", runbook: docs/alerts/NovaBackupStale.md}
+            exp_annotations: {summary: "The metastore is not being backed up: garbage accumulates", runbook: docs/alerts/NovaBackupStale.md}
   # There is no copy at first. Then a run fails, one succeeds, and no other follows.
   - interval: 1m
     input_series:
@@ -260,7 +260,7 @@ tests:
         alertname: NovaEtcdFilling
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
-            exp_annotations: {summary: "A server with the metastore inside is short of memory: double --memory-mib", runbook: docs/alerts/NovaEtcdFilling.md}
+            exp_annotations: {summary: "A server with --data is short of memory: double --memory-mib", runbook: docs/alerts/NovaEtcdFilling.md}
       - {eval_time: 20m, alertname: NovaEtcdFilling}
   # Sessions are refused, uploads wait for two seconds each, and reads only briefly.
   - interval: 1m

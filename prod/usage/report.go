@@ -1,9 +1,3 @@
-// Package usage tells operators what a cluster consumes: what fills etcd, how fast it grows, whether
-// it is compacted, how many S3 requests are made, and what each basin stores and serves. Nothing but
-// displays, alerts and the tenants' limit on stored bytes depends on it.
-//
-// Rates need a past, which a command that has just started lacks. So every star and auditor runs a
-// Monitor, and keeps its latest Report in one leased row.
 package usage
 
 import (
