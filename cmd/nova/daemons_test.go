@@ -125,7 +125,7 @@ func TestDaemons(t *testing.T) {
 	does("", 1, "extra/1/0-3: not missing: nothing is given up", "lost accept extra/1/0-3", on...)
 	does("", 0, "REASON", "parked ls", on...)
 	does("", 0, "[]", "parked ls --json --duty reap", on...)
-	does("", 1, "no such marker is parked", "parked retry due/reap/x", on...)
+	does("", 1, "no such task is parked", "parked retry due/reap/x", on...)
 	does("", 0, "0 stay parked", "parked retry --all", on...)
 	does("", 1, "no such star", "node decommission --star nobody", on...)
 

@@ -99,7 +99,7 @@ func TestHomeLost(t *testing.T) {
 		c.says(false, "stop every star and auditor", retire+" --accept-loss")
 		c.star.stop()
 		auditor.stop()
-		c.says(true, "rebuilt from slots: 90 records", retire+" --accept-loss")
+		c.says(true, "rebuilt from shared objects: 90 records", retire+" --accept-loss")
 		c.star.start()
 		auditor.start()
 		c.add("s", 10)

@@ -161,7 +161,7 @@ func TestAHoleInAnUnabsorbedChain(t *testing.T) {
 		c.checkStatusNamesALoss()
 
 		if accept {
-			c.says(true, "accepted: the streams of its chain are served again", "lost accept --all")
+			c.says(true, "accepted: the streams of its server are served again", "lost accept --all")
 		} else {
 			putBack()
 		}

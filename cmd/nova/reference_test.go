@@ -48,9 +48,21 @@ var cell = strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;").Replace
 
 const aboutSettings = `# Settings
 
-Every flag of the commands that run a server, under the commands that have it. [Tuning](../sizing.md#tuning) says which to change, and when.
+This page lists every flag of the commands that run a server. Each flag stands under the commands that have it. [Tuning](../sizing.md#tuning) says which to change, and when.
 
-Each flag can also be set in the environment: ~--etcd-prefix~ is ~NOVA_ETCD_PREFIX~. The command line takes precedence, and the settings in a server's directory come last. But no variable replaces the metastore or buckets of ~--data~. Two flags, or two variables, that name different clusters are refused. [The command line](../commands.md#values) lists the accepted forms of durations, sizes and addresses. Credentials for S3 come from [AWS's usual sources](../stores.md#connection-settings).
+You can also set a flag in the environment: ~--etcd-prefix~ is ~NOVA_ETCD_PREFIX~. The command line takes precedence over variables, and variables over the settings that a server has saved in its directory. There is one exception: a variable never replaces the metastore or the buckets of the directory that ~--data~ names. A command refuses two flags, or two variables, that name different clusters.
+
+[The command line](../commands.md#values) lists the accepted forms of durations, sizes and addresses. Credentials for S3 come from [AWS's usual sources](../stores.md#connection-settings).
+
+Some flags have words of Nova's internals in their names:
+
+| in a flag's name | meaning |
+|---|---|
+| ~star~ | a server; ~nova star~ runs one without an auditor |
+| ~slot~ | a shared object, into which a server writes the new records of many streams |
+| ~denorm~, ~rewrite~ | compaction |
+| ~marker~ | a task of the auditor |
+| ~etcd~ | the metastore; under ~nova serve --data~ that is Pebble |
 `
 
 // docs/reference/settings.md has every flag of the servers. A flag whose default or meaning differs between
@@ -106,9 +118,13 @@ func defaultOf(f *pflag.Flag) string {
 
 const aboutMetrics = `# Metrics
 
-Every process serves these for Prometheus, at ~/metrics~ on its ~--metrics-listen~. [Alerts](../monitor.md#alerts) has rules for them.
+Every process serves these metrics for Prometheus, at ~/metrics~ on its ~--metrics-listen~. [Alerts](../monitor.md#alerts) has rules for them.
 
-A process reports only its own work, so sum counters over processes. A metric with labels appears with its first sample. Those of backups, damage and stored bytes come only from auditors, and those of the journal need ~--journal~. [Duties](../../ARCHITECTURE.md#the-duties) explains the values of ~queue~ and ~duty~, and [Usage by basin](../monitor.md#usage-by-basin) those of ~basin~.
+A process reports only its own work, so sum each counter over all processes. A metric with labels appears only once it has a sample. Only processes with an auditor report on backups, damage and stored bytes, and only those with ~--journal~ report on the journal.
+
+The labels ~queue~ and ~duty~ name a background job, and ~nova help pause~ explains each. [Usage by basin](../monitor.md#usage-by-basin) explains the label ~basin~.
+
+Some metrics have words of Nova's internals in their names. A ~star~ is a server, a ~slot~ is a shared object, and a ~marker~ is a task. ~etcd~ stands for the metastore, also if that is Pebble or PostgreSQL. The metrics ~nova_auditor_settle_*~ count compaction, which is the job ~denorm~, and not the job ~settle~.
 
 | metric | type | labels | meaning |
 |---|---|---|---|

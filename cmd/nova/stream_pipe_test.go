@@ -56,7 +56,7 @@ func TestEachStopSignalLeavesAnAppendsPipeOpen(t *testing.T) {
 		store("stopping\n")
 		store("saved\n")
 		noError(t, in.Close())
-		p.Await("the first 3 lines are in.* signal received")
+		p.Await("the first 3 lines are stored.* signal received")
 	}
 }
 

@@ -20,7 +20,7 @@ const AboutAcceptLoss = "finish a restore although the buckets lack something th
 // RegisterIssuedTokens adds --issued-tokens to a command that can restore.
 func RegisterIssuedTokens(c *cobra.Command, choice *mirror.Tokens) {
 	c.Flags().Var(tokensValue{choice}, "issued-tokens",
-		"`keep|revoke` the tokens issued through the API when a copy or a replica is restored, which cannot know later revocations; a restore from the cluster's own bucket keeps them")
+		"`keep|revoke` the tokens that were issued through the API, when you restore a copy or a replica, which does not know of later revocations; a restore from the cluster's own bucket keeps them")
 	cmdio.MarkDestructive(c, "issued-tokens")
 }
 
@@ -41,7 +41,7 @@ func (v tokensValue) Set(text string) error {
 // RegisterServersAcceptLoss adds the --accept-loss of nova serve, which may also name a generation.
 func RegisterServersAcceptLoss(c *cobra.Command, o *restore.Options) {
 	f := c.Flags().VarPF(consentValue{o}, "accept-loss", "",
-		AboutAcceptLoss+"; it counts for one loss, and the refusal of a later one names the `value` that accepts it")
+		AboutAcceptLoss+"; this accepts only one loss, and if a later restore meets another, its refusal names the `value` to give")
 	f.NoOptDefVal = "true"
 	cmdio.MarkDestructive(c, "accept-loss")
 }

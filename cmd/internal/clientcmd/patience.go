@@ -19,7 +19,7 @@ type patienceFlag struct{ limit time.Duration }
 
 func (p *patienceFlag) register(f *pflag.FlagSet) {
 	f.DurationVar(&p.limit, "patience", 20*time.Second,
-		"how long to keep trying while no server can do the work; if given, also before the first answer (0: for ever)")
+		"how long to keep trying while the server is down, starting or overloaded (0: for ever); if you give this flag, the command also waits for a server that has not answered yet")
 }
 
 // options returns none without the flag, so that a wrong address fails at once. With it, the command

@@ -135,19 +135,19 @@ func (in *lineInput) linesThrough(records uint64) uint64 {
 	return lines
 }
 
-// howFar says which lines are in after an append that failed.
+// howFar says which lines are stored after an append that failed.
 func (in *lineInput) howFar(p client.Progress) string {
-	text, lines := "no line is in", in.linesThrough(p.Records)
+	text, lines := "no line is stored", in.linesThrough(p.Records)
 	switch {
 	case lines > p.Records:
-		text = fmt.Sprintf("the first %d lines are in (except %d skipped), the last at sequence number %d", lines, lines-p.Records, p.End.SeqNum-1)
+		text = fmt.Sprintf("the first %d lines are stored (except %d skipped), the last at sequence number %d", lines, lines-p.Records, p.End.SeqNum-1)
 	case lines > 1:
-		text = fmt.Sprintf("the first %d lines are in, the last at sequence number %d", lines, p.End.SeqNum-1)
+		text = fmt.Sprintf("the first %d lines are stored, the last at sequence number %d", lines, p.End.SeqNum-1)
 	case lines == 1:
-		text = fmt.Sprintf("the first line is in, at sequence number %d", p.End.SeqNum-1)
+		text = fmt.Sprintf("the first line is stored, at sequence number %d", p.End.SeqNum-1)
 	}
 	if p.Undecided > 0 {
-		text += fmt.Sprintf("; the next %d may be in, or come in later", in.linesThrough(p.Records+p.Undecided)-lines)
+		text += fmt.Sprintf("; the next %d may be stored already, or be stored later", in.linesThrough(p.Records+p.Undecided)-lines)
 	}
 	return text
 }

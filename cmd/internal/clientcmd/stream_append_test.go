@@ -64,7 +64,7 @@ func TestAStoppedPipeLetsItsProgramFinish(t *testing.T) {
 			time.Sleep(takes)
 			must(r.T, write("stopping\nhal"))
 			end()
-			r.wantFailure(p, "old\nstopping\n", "the first line is in", "has no newline")
+			r.wantFailure(p, "old\nstopping\n", "the first line is stored", "has no newline")
 		})
 	}
 }
@@ -107,7 +107,7 @@ func TestAProgramFinishesEvenIfItsPipeIsStoppedInAnOutage(t *testing.T) {
 			must(r.T, write("saved\n"))
 			end()
 			time.Sleep(5 * time.Second)
-			if p.wantExit(1); !strings.Contains(p.errs.String(), "no line is in") {
+			if p.wantExit(1); !strings.Contains(p.errs.String(), "no line is stored") {
 				r.Errorf("the command says: %s", &p.errs)
 			}
 		})
@@ -151,7 +151,7 @@ func TestAPatientPipeSkipsAProgressBar(t *testing.T) {
 		}
 		must(r.T, write("\nb\n"+strings.Repeat(strings.Repeat("x", longestLine+1)+"\n", 11)))
 		end()
-		r.wantFailure(p, "a\nb\n", "the first 3 lines are in (except 1 skipped), the last at sequence number 1: skipped 12 lines")
+		r.wantFailure(p, "a\nb\n", "the first 3 lines are stored (except 1 skipped), the last at sequence number 1: skipped 12 lines")
 		if n := strings.Count(p.errs.String(), "warning"); n != 10 {
 			r.Errorf("it warns %d times", n)
 		}
@@ -172,7 +172,7 @@ func TestUndecidedLinesIncludeSkippedOnes(t *testing.T) {
 	for added := range uint64(5) { // Every other line is skipped.
 		in.noteLongLine(added, min(added, 2))
 	}
-	const want = "the first 4 lines are in (except 2 skipped), the last at sequence number 1; the next 2 may be in, or come in later"
+	const want = "the first 4 lines are stored (except 2 skipped), the last at sequence number 1; the next 2 may be stored already, or be stored later"
 	if got := in.howFar(client.Progress{Records: 2, End: s2.Position{SeqNum: 2}, Undecided: 1}); got != want || len(in.longAfter) != 3 {
 		t.Errorf("with %v: %s", in.longAfter, got)
 	}

@@ -14,13 +14,14 @@ import (
 	"nova/prod/transfer"
 )
 
-const aboutDelete = `Deletes a stream, and prints the commands that undo that and that prove the erasure.
+const aboutDelete = `Deletes a stream. The command prints two commands to keep: one undoes the deletion, and the other
+proves later that the records are erased.
 
-To erase a user, give --prefix P instead of NAME. The command shows what it will do, and
-asks; without a terminal it needs --yes. It revokes the issued tokens that lie within the
-prefix, and deletes all streams whose names begin with it. The prefix must not end in a
-letter or digit. The exit code is 0 only if no stream is left. After an interruption, run
-the command again.`
+To erase a user, give --prefix P instead of NAME. The command then revokes the issued tokens whose
+scope lies within the prefix, and deletes all streams whose names begin with it. The prefix must not
+end in a letter or digit, so that users/4 cannot also match users/42. The command first shows what it
+will do, and asks. Without a terminal it needs --yes. The exit code is 0 only if no stream is left.
+After an interruption, run the command again.`
 
 // deletePrefix is nova stream delete --prefix.
 func (s *streamCommand) deletePrefix(ctx context.Context, c *cmdio.Call, prefix *client.Prefix) error {

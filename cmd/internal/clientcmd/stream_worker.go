@@ -38,37 +38,7 @@ func (s *streamCommand) addWorker(read *cobra.Command, w *workerFlags) {
 	cmdio.OnlyOnCommandLine(f, "exec")
 	cmdio.OnlyOnCommandLine(f, "deletions") // It changes what a program must expect.
 	cmdio.OnlyOnCommandLine(f, "prefix")    // NOVA_PREFIX may be meant for another command.
-	read.Long = read.Short + `.
-
-To export all streams whose names begin with P, give --prefix P instead of NAME.
-The output has every record that was acknowledged before the command began,
-each with its stream's name, or the command exits with 1. --since and --until
-limit an export by the records' timestamps.
-
-To handle each new record of those streams at least once, give:
-
-  --prefix P --positions FILE --exec CMD
-
-CMD runs once for each batch of records, which it gets on standard input. If it
-succeeds, FILE notes the batch as done. If one of its programs fails, or if it
-reads only a part of the batch, nova exits with 1, and the next run repeats the
-batch. The shell has the options -e and -o pipefail.
-
-A batch has up to 1000 records. --limit N lowers that, and does not limit the
-run. --limit 1 finds a record at which CMD always fails.
-
-To limit the time of a batch, write --exec 'timeout --foreground -k 5 60 job'.
-
-With --json, CMD also gets trims and fences. Their only header has an empty
-name, so this skips them: jq -c 'select(.headers[0][0] != "")'
-
-With --deletions, a stream that is gone gets a line with the field "event", after
-its records. The event is "deleted", or "vanished" if the stream is missing after
-a restore or takeover, when your results may be the last copy of its records.
-
-Without --exec the records go to standard output, which with --positions must
-be a file or a terminal.`
-
+	read.Long = aboutRead
 	isWorker := func() bool {
 		return f.Changed("prefix") || f.Changed("positions") || f.Changed("exec") || f.Changed("deletions")
 	}

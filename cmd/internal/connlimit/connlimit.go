@@ -146,7 +146,7 @@ func (l *limiter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	l.refused.CountRefusal()
 	l.warnings.Do(func() {
-		l.log.Warn("clients are refused at the connection limit: add a star, or raise --memory-mib, --max-connections or the limit on open files", "limit", l.limit)
+		l.log.Warn("clients are refused at the connection limit: add a server, or raise --memory-mib, --max-connections or the limit on open files", "limit", l.limit)
 	})
 	w.Header().Set("Retry-After", "1")
 	s2.Refuse(w, r, s2.Errorf(s2.CodeUnavailable,

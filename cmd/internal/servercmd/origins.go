@@ -87,4 +87,4 @@ func (c crossOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-const otherSite = "refused: a page of another site asks for this: a star serves its API only to the origins in --allow-origin"
+const otherSite = "refused: a page of another site asks for this: a server offers its API only to the origins in --allow-origin"

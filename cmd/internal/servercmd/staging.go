@@ -22,8 +22,8 @@ type StagingFlags struct {
 }
 
 func (s *StagingFlags) Register(f *pflag.FlagSet, byDefault string) {
-	f.StringVar(&s.dir, "staging-dir", "", "directory on a disk for the staging file, which caches slots (default: "+byDefault+")")
-	f.Int64Var(&s.mib, "staging-mib", shipped.StagingBytes>>20, "disk space for the slots that rewrites read, in MiB; more lets small streams be rewritten less often (0: none)")
+	f.StringVar(&s.dir, "staging-dir", "", "directory on a disk for the staging file, which caches shared objects (default: "+byDefault+")")
+	f.Int64Var(&s.mib, "staging-mib", shipped.StagingBytes>>20, "size of the staging file, which caches the shared objects that compaction reads, in MiB; with a larger one, small streams are compacted less often (0: no file)")
 	s.size = f.Lookup("staging-mib")
 	s.size.DefValue += fmt.Sprintf("; in --staging-dir, or in --data with a bucket, a quarter of the free space up to %d", shipped.MostStagingBytes>>20)
 }
@@ -75,7 +75,7 @@ func fitStaging(cfg *auditor.Config, share stagingShare, freeBytes func(dir stri
 			cfg.PlannedStaging = max(cfg.PlannedStaging, cfg.StagingBytes)
 		}
 		cfg.StagingBytes = fits
-		log.Log(context.Background(), share.level, "the free space lowers --staging-mib, so rewrites of small streams cost more: give --staging-dir more room, and restart",
+		log.Log(context.Background(), share.level, "the free space lowers --staging-mib, so compacting small streams costs more: give --staging-dir more room, and restart",
 			"dir", dir, "mib", fits>>20)
 	}
 }

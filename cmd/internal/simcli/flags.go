@@ -22,9 +22,7 @@ type simFlags struct{ runner.Options }
 func (s *simFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&s.Plan, "plan", "", `which faults to inject, and how often, such as "late=5000,slow=2500" or "none"; commas or blanks separate the kinds (default: the seed chooses)`)
 	f.StringVar(&s.At, "at", "", `also crash a process at this target: a row of the crash table, such as "put-before-commit", or a step of faults/boundaries/list.txt. `+
-		`After a step, @ROLE selects the processes, and =before, =after or =silent says when they crash. `+
-		`=pause, =slow, =late, =lost-reply, =refusal, =jump or =damaged-row injects that fault instead. `+
-		`The simulator injects it the 1st, 2nd, 4th, 8th … time that a process gets there, or always with a suffix such as =every-pause`)
+		`"nova help sim run" explains the suffixes that select a role or another fault`)
 	f.IntVar(&s.Effects, "effects", 0, "length of the fault phase, in effects; then clients stop, and only a few auditor crashes follow (0: the seed chooses)")
 	f.BoolVar(&s.Restores, "restores", false, "lose or roll back the metastore several times in every run")
 	f.BoolVar(&s.NoBackups, "no-backups", false, "run without backups of the metastore, so that auditors keep no object for a backup")

@@ -44,6 +44,30 @@ The command exits with 1 if:
     they missed an invariant, a kind of fault, a duty or a kind of restore that at least one seed
     in five reaches. That does not happen by chance.
 
+Random faults may miss the step that you have changed, so --at names it as a target. A target is a
+row of the crash table, or a step and its effect from faults/boundaries/list.txt. The simulator
+crashes a process there, in addition to the seed's other faults. After a step you can add @ROLE, to
+target the step only when that role runs it, and then one of these suffixes:
+
+  =before, =after  crash the process before or after the effect
+  =silent          perform the effect, and crash the process before it gets the reply
+  =pause           stall the process for a while; this suffix and those below crash nothing
+  =slow            perform the effect after a delay, and give the right reply
+  =late            reply that the outcome is unknown, and perform the effect afterwards
+  =lost-reply      perform the effect, and reply that the outcome is unknown
+  =refusal         make the object store or the metastore reject the request, as with a 503
+  =damaged-row     make a row that the step reads undecodable for a while
+  =jump            make the process's clock wrong for a while
+
+The simulator injects the fault the 1st, 2nd, 4th, 8th … time that a process reaches the target. To
+inject a fault other than a crash every time, put every- before its name, as in =every-late.
+
+A fault plan says which faults a run has, and how often. The seed chooses it, unless you give --plan.
+A plan holds up to two targets, and a rate for each kind of fault. For example,
+--plan 'at=… at=… lease-lost=4000' has two targets, and also injects the fault lease-lost at 4,000 of
+every million effects. That fault ends a running process's session in the metastore, and has nothing
+to do with write leases.
+
 --cover also demands what is rarer, and a crash at every crash point, which is a place where the
 code sends an effect. If seeds passed a crash point but none crashed there, the command repeats
 such a run and injects the crash. It exits with 1 if anything remains untested that has no

@@ -21,7 +21,7 @@ const auditCache = 64 << 20
 
 // audit lets two auditors work until nothing is due any more.
 func (d *demo) audit(ctx context.Context) error {
-	d.progress.enter("Two auditors now copy the records into settled objects, each of one stream. Meanwhile a reader keeps reading, and small streams are created, trimmed, expired and deleted.")
+	d.progress.enter("Two auditors now compact the records: they copy them into compacted objects, each of one stream. Meanwhile a reader keeps reading, and small streams are created, trimmed, expired and deleted.")
 	var auditors []*auditor.Auditor
 	start := func(id string) error {
 		a, err := auditor.Start(d.cluster, auditor.Config{ID: id, Cache: auditCache, Counters: d.tally})
@@ -136,12 +136,12 @@ func (d *demo) waitDrained(ctx context.Context, auditors []*auditor.Auditor) err
 		if left == "" {
 			return nil
 		}
-		d.progress.detail("markers: " + left)
+		d.progress.detail("tasks: " + left)
 		if now := left + d.state(); now != seen {
 			seen, moved = now, time.Now()
 		}
 		if time.Since(moved) > patience {
-			d.addFailure("no progress for %v, and markers remain: %s", patience, left)
+			d.addFailure("no progress for %v, and tasks remain: %s", patience, left)
 			return nil
 		}
 		if err := retry.Sleep(ctx, 100*time.Millisecond); err != nil {

@@ -34,7 +34,7 @@ func (d *demo) runSmallStreams(ctx context.Context) error {
 		return err
 	}
 	if err := d.surviveStar(ctx); err != nil {
-		return fmt.Errorf("a stream outlives its star: %w", err)
+		return fmt.Errorf("a stream outlives its server: %w", err)
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -88,17 +88,17 @@ func (d *demo) checkSmall(ctx context.Context, in *input, when string) error {
 // surviveStar kills a star right after its last acknowledgement. The records that it had not
 // absorbed are found on its chain by the star that opens the stream next.
 func (d *demo) surviveStar(ctx context.Context) error {
-	in := d.smallInput("outlives its star", core.Standard, text("acknowledged by a star that dies", 300))
+	in := d.smallInput("outlives its server", core.Standard, text("acknowledged by a server that dies", 300))
 	if err := d.take(ctx, in); err != nil {
 		return err
 	}
 	d.stars[core.Standard].kill()
-	d.progress.say("The demo has killed one star right after it acknowledged an append. Its successor must find those records.")
-	more := d.smallInput(in.name, in.class, text("acknowledged by a star that dies", 300)+text("and by the next", 100))
+	d.progress.say("The demo has killed one server right after it acknowledged an append. Its successor must find those records.")
+	more := d.smallInput(in.name, in.class, text("acknowledged by a server that dies", 300)+text("and by the next", 100))
 	if err := d.take(ctx, more); err != nil {
 		return err
 	}
-	if err := d.checkSmall(ctx, more, "after its star was killed"); err != nil {
+	if err := d.checkSmall(ctx, more, "after its server was killed"); err != nil {
 		return err
 	}
 	return d.session.Delete(ctx, more.id)
@@ -189,7 +189,7 @@ func (d *demo) ageRecords(ctx context.Context) error {
 // checkYoung notes a failure unless every record above a stream's watermark is read, and is a young one.
 func (d *demo) checkYoung(ctx context.Context, in *input) error {
 	var first uint64
-	err := d.waitFor(ctx, "the young lines to be absorbed", func() (bool, error) {
+	err := d.waitFor(ctx, "the young lines to be indexed", func() (bool, error) {
 		at, err := d.session.Info(ctx, in.id)
 		first = at.First
 		return at.End >= in.report.Records, err
@@ -217,7 +217,7 @@ func (d *demo) waitSettled(ctx context.Context, in *input) error {
 	if err := d.waitAbsorbed(ctx, in); err != nil {
 		return err
 	}
-	return d.waitFor(ctx, in.address()+" to be settled", func() (bool, error) {
+	return d.waitFor(ctx, in.address()+" to be compacted", func() (bool, error) {
 		n, err := d.session.Unsettled(ctx, in.id)
 		return n == 0, err
 	})
@@ -240,7 +240,7 @@ func (d *demo) waitFor(ctx context.Context, what string, holds func() (bool, err
 			return err
 		case late:
 			all, _ := d.cluster.Markers(ctx)
-			return fmt.Errorf("waited %v for %s; remaining markers: %s", patience, what, listMarkers(all))
+			return fmt.Errorf("waited %v for %s; remaining tasks: %s", patience, what, listMarkers(all))
 		}
 		if err := retry.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return err

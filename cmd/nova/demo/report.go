@@ -1,7 +1,6 @@
 package demo
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -92,10 +91,10 @@ func (r *Report) Table(w io.Writer) error {
 		t.row(sentence)
 	}
 	t.gap()
-	t.row("DUTY", "JOBS", "RETRIED", "FAILED FOR GOOD", "STILL TO DO")
+	t.row("BACKGROUND JOB", "RUNS", "RETRIED", "FAILED FOR GOOD", "STILL TO DO")
 	for _, q := range cluster.QueueNames() {
 		d := r.Duties[q]
-		t.row(cmp.Or(dutyNames[q], q), count(d.Runs), count(d.Backoffs), count(d.Parked), count(r.Standing.Markers[q]))
+		t.row(q+": "+dutyNames[q], count(d.Runs), count(d.Backoffs), count(d.Parked), count(r.Standing.Markers[q]))
 	}
 	if err := t.flush(); err != nil {
 		return err
@@ -119,24 +118,31 @@ func (r *Report) Table(w io.Writer) error {
 	return err
 }
 
-// dutyNames has the duties whose queues have other names.
+// dutyNames says in the users' words what the duty of each queue does.
 var dutyNames = map[string]string{
-	"settle": "settlement", "denorm": "settle rewrite", "trimcheck": "trim-check", "reap": "reap-check", "gc": "GC rewrite",
+	"settle":    "index what a server left",
+	"denorm":    "compact shared objects",
+	"trimcheck": "delete shared objects",
+	"retention": "drop expired records",
+	"teardown":  "remove deleted streams",
+	"reap":      "delete dead objects",
+	"gc":        "compact mostly dead objects",
+	"orphan":    "clean up after failed writes",
 }
 
 // sentences says what the run has done.
 func (r *Report) sentences() []string {
 	w, left := r.Work, r.Standing
 	all := []string{
-		fmt.Sprintf("This run appended %s (%s) of the inputs. The stars wrote them, and the small streams, into %s.",
-			countOf(r.In.Records, "record"), size(r.In.Bytes), countOf(w.SlotsWritten, "slot")),
-		fmt.Sprintf("The auditors closed %s of slots, and copied %s into %s.",
-			countOf(w.ChainsSettled, "chain"), size(w.SettledBytes), countOf(w.SettledOutputs, "settled object")),
-		"  The bytes copied differ from the bytes appended, because they include the small streams, each record's header, and any slots of an earlier run.",
-		fmt.Sprintf("They cleaned up %s, and retention trimmed %s. GC moved %s of live records out of mostly dead objects.",
+		fmt.Sprintf("This run appended %s (%s) of the inputs. The servers wrote them, and the small streams, into %s.",
+			countOf(r.In.Records, "record"), size(r.In.Bytes), countOf(w.SlotsWritten, "shared object")),
+		fmt.Sprintf("The auditors closed %s that servers had left, and copied %s into %s.",
+			countOf(w.ChainsSettled, "write-ahead log"), size(w.SettledBytes), countOf(w.SettledOutputs, "compacted object")),
+		"  The bytes copied differ from the bytes appended, because they include the small streams, each record's header, and any shared objects of an earlier run.",
+		fmt.Sprintf("They cleaned up %s, and dropped expired records %s. They moved %s of live records out of mostly dead objects.",
 			countOf(w.StreamsGone, "deleted stream"), countOf(w.Retained, "time"), size(w.GCMoved)),
-		fmt.Sprintf("They deleted %s and %s that had become dead.", countOf(w.SlotsTrimmed, "slot"), countOf(w.ObjectsReaped, "settled object")),
-		fmt.Sprintf("They checked %s that might have left an orphan, an object without a ref. They deleted %s, and aborted %s.",
+		fmt.Sprintf("They deleted %s and %s that had become dead.", countOf(w.SlotsTrimmed, "shared object"), countOf(w.ObjectsReaped, "compacted object")),
+		fmt.Sprintf("They checked %s that might have left an orphan, which is an object that never entered the index. They deleted %s, and aborted %s.",
 			countOf(w.OrphansJudged, "write"), countOf(w.OrphansDeleted, "orphan"), countOf(w.UploadsAborted, "unfinished upload")),
 		fmt.Sprintf("While they worked, a reader read a whole stream back %s.", countOf(r.Reads, "time")),
 	}

@@ -221,12 +221,12 @@ func (d *demo) runActs(ctx context.Context) error {
 		return err
 	}
 	// 4. Read everything back again, from the settled objects.
-	d.progress.enter("Reading every record back again, now from the settled objects.")
+	d.progress.enter("Reading every record back again, now from the compacted objects.")
 	if err := d.compareAll(ctx, func(r *InputReport, ok bool) { r.After = ok }); err != nil {
 		return err
 	}
 	// 5. The laws.
-	d.progress.enter("Checking the invariants: every object has a watcher, and every ref has its bytes.")
+	d.progress.enter("Checking the invariants: the metastore knows every object, and every index entry leads to its records.")
 	var v verify.Verdict
 	err := d.untilAnswered(ctx, func() (err error) {
 		v, err = admin.Verify(ctx, d.cluster, verify.Options{})
@@ -279,11 +279,11 @@ func (d *demo) conclude(v verify.Verdict) {
 	}
 	for q, n := range v.Standing.Markers {
 		if n > 0 {
-			d.addFailure("%s left in queue %s", countOf(n, "marker"), q)
+			d.addFailure("%s left in queue %s", countOf(n, "task"), q)
 		}
 	}
 	if v.Standing.Parked > 0 {
-		d.addFailure("%s failed for good", countOf(v.Standing.Parked, "marker"))
+		d.addFailure("%s failed for good", countOf(v.Standing.Parked, "task"))
 	}
 	r.OK = len(r.Failures) == 0
 	if d.cfg.Bucket != nil {
@@ -307,10 +307,10 @@ func (d *demo) state() string {
 	}
 	s := fmt.Sprintf("%s of %s appended", size(min(took, d.total)), size(d.total))
 	if n := t.Of(core.NoteSettleBytes); n > 0 {
-		s = size(n) + " settled"
+		s = size(n) + " compacted"
 	}
 	if n := t.Of(core.NoteSlotsTrimmed); n > 0 {
-		s += ", " + countOf(n, "slot") + " deleted"
+		s += ", " + countOf(n, "shared object") + " deleted"
 	}
 	if n := t.Of(core.NoteReapDeleted); n > 0 {
 		s += ", " + countOf(n, "object") + " deleted"

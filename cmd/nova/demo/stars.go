@@ -39,7 +39,7 @@ func (k *starKeeper) get() (*star.Star, error) {
 	if k.star != nil {
 		select {
 		case <-k.star.Done():
-			k.d.progress.say("The star %s has ended (%v), so another takes over.", k.id, k.star.Err())
+			k.d.progress.say("The server %s has ended (%v), so another takes over.", k.id, k.star.Err())
 			k.star.Kill()
 			k.star = nil
 		default:
@@ -91,7 +91,7 @@ func (d *demo) stream(ctx context.Context, in *input) (uint64, core.Class, error
 
 // takeIn appends every line of every input that is not in yet.
 func (d *demo) takeIn(ctx context.Context) error {
-	d.progress.enter("Appending %s, with a stream for each and a record for each line. Two stars (servers) write the records into shared objects, called slots.", countOf(len(d.inputs), "input"))
+	d.progress.enter("Appending %s, with a stream for each and a record for each line. Two servers write the records into shared objects, each of which holds records of several streams.", countOf(len(d.inputs), "input"))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(takeWidth)
 	for _, in := range d.inputs {

@@ -149,7 +149,7 @@ func (d *demo) untried() string {
 	case d.cluster.Dials.PartCount == 1:
 		all = append(all, "multipart uploads, which Nova does not use on this store")
 	case d.tally.Of(core.NotePublishMultipart) == 0:
-		all = append(all, fmt.Sprintf("a duty's multipart upload, which needs an object of %s or more", size(d.cluster.Dials.PartMin)))
+		all = append(all, fmt.Sprintf("a multipart upload by the auditor, which needs an object of %s or more", size(d.cluster.Dials.PartMin)))
 	}
 	if d.report.Work.OrphansDeleted == 0 {
 		all = append(all, "deleting an orphan, because no auditor left one")

@@ -81,7 +81,7 @@ func Check(ctx context.Context, c cluster.Config, o Options) error {
 
 func (m *migration) checkStream(ctx context.Context, s *stored.Stream) error {
 	if s.Overwritten {
-		m.report("%q: a later release overwrote its descriptor; it gets the standard class and no age policy (see nova stream set)", address(s.Stream))
+		m.report("%q: a later release overwrote its settings; it gets the standard class and no age policy (see nova stream set)", address(s.Stream))
 	}
 	if s.Overwritten && s.End == 0 {
 		m.report("%q has no records, and its next is number 0, even if it had some that expired", address(s.Stream))
