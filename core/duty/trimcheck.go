@@ -45,8 +45,8 @@ import (
 //     { M@, trim@ ; −M, +trim{rewritten=target, rewrittenAt=now}, +M at GraceEnd(now) }.
 //   - trimComeBack: { M@ ; −M, +M at rewrittenAt+ReadGrace }.
 //   - trimPassHeld, if that batch waits for missing or damaged slots. It deletes the rewritten slots
-//     beyond the batch by the same steps, with a second pair of cursors (trimAhead). Before format 3
-//     it only resolves M.
+//     beyond the batch by the same steps, with a second pair of cursors, which trimAhead
+//     reads and writes.
 //   - trimResolve otherwise: { M@ ; −M }. Any absorbed slots that remain are watched by the first
 //     batch marker, whose rewrite arms another trim-check.
 //

@@ -1,7 +1,7 @@
 package keys
 
-// Notices is the row that is put with every change of a descriptor. Only its revision counts. It
-// exists from format 2 on, and while it does, stars lead streams without leases.
+// Notices is the row that is put with every change of a descriptor. Only its revision counts.
+// Stars watch it, and so lead streams without leases.
 const Notices = "notice/any"
 
 // NoticeGroups is how many Notice rows there are. It is prime, because streams that are created

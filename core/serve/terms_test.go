@@ -238,7 +238,7 @@ func TestFencingTokens(t *testing.T) {
 // A trim by a command acts as its record is absorbed, by whomever, and reaches at most to the
 // record itself.
 //
-// Spec RT11: An explicit trim moves the watermark, and arms a retention marker (`POST /v1/trim` in a
+// Spec RT11: An explicit trim moves the watermark, and arms a retention marker (`Session.Trim` in a
 // second transaction)
 func TestTrimsByCommand(t *testing.T) {
 	for seed := range uint64(10) {

@@ -204,6 +204,7 @@ func (c checklist) faults() (out []string) {
 			}
 		}
 	}
+	design, _ := os.ReadFile("docs/internals/design.md") // Without it, every decision is reported as missing.
 	for id, r := range c {
 		if r.decision != "" && !r.departs {
 			out = append(out, fmt.Sprintf("requirement %s is kept in another way: add it to the departures in docs/internals/findings.md", id))
@@ -211,8 +212,8 @@ func (c checklist) faults() (out []string) {
 		if !known[id] {
 			out = append(out, fmt.Sprintf("%s names requirement %s, which the families do not count: raise the count", r.tests[0], id))
 		}
-		if files, err := filepath.Glob("docs/decisions/" + r.decision + "-*.md"); r.decision != "" && (err != nil || len(files) != 1) {
-			out = append(out, fmt.Sprintf("requirement %s is decided by %s, and of that decision there are %d", id, r.decision, len(files)))
+		if n := strings.Count(string(design), "\n### "+r.decision+" "); r.decision != "" && n != 1 {
+			out = append(out, fmt.Sprintf("requirement %s is decided by %s, and of that decision there are %d", id, r.decision, n))
 		}
 	}
 	slices.Sort(out)
@@ -222,7 +223,7 @@ func (c checklist) faults() (out []string) {
 const preamble = `# Checklist
 
 Every requirement and the tests that cover it. ` + "`make checklist`" + ` writes this page from
-the comments of the tests. The [glossary](docs/reference/words.md) explains the terms.
+the comments of the tests. The [glossary](ARCHITECTURE.md#glossary) explains the terms.
 The sections up to "What is not a duty" restate the specification. The later ones are Nova's own.
 
 Each row says what Nova does. It is marked as a **departure** if the specification says something else,

@@ -109,9 +109,8 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, page := range pagesOf(t, os.DirFS("docs")) {
-		hasOwnIndex := path.Dir(page) == "alerts" || path.Dir(page) == "decisions"
-		leadsToTheIndex := page == "README.md" || page == "operate.md" // Released programs name the second.
-		if !leadsToTheIndex && !hasOwnIndex && !strings.Contains(string(index), "]("+page+")") {
+		isListedElsewhere := path.Dir(page) == "alerts"
+		if page != "README.md" && !isListedElsewhere && !strings.Contains(string(index), "]("+page+")") {
 			t.Errorf("docs/README.md has no link to %s", page)
 		}
 	}
