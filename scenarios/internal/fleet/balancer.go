@@ -16,7 +16,7 @@ import (
 	"nova/internal/child"
 )
 
-// Balancer is HAProxy or nginx with the configuration of the manual.
+// Balancer is HAProxy or nginx with its configuration from deploy/proxies.
 type Balancer struct {
 	Plain *Process // has only a URL, for Client: HTTP/1.1 without TLS
 	URL   string   // for clients of HTTP/1.1 and HTTP/2
@@ -25,12 +25,12 @@ type Balancer struct {
 
 // HAProxy starts HAProxy before three servers.
 func (f *Fleet) HAProxy(servers []*Process) *Balancer {
-	return f.startHAProxy(f.documented("haproxy", 0, servers))
+	return f.startHAProxy(f.exampleConfig("haproxy.cfg", servers))
 }
 
 // HAProxyForOne starts HAProxy before a single server.
 func (f *Fleet) HAProxyForOne(server *Process) *Balancer {
-	return f.startHAProxy(f.documented("haproxy", 1, []*Process{server}))
+	return f.startHAProxy(f.exampleConfig("haproxy-one-server.cfg", []*Process{server}))
 }
 
 func (f *Fleet) startHAProxy(config string) *Balancer {
@@ -55,7 +55,7 @@ func (f *Fleet) Nginx(servers []*Process) *Balancer {
 	cert, _ := f.writeCertificate()
 	plain, secure := f.freeAddress(), f.freeAddress()
 	config := f.nginxPreamble()
-	config += strings.NewReplacer("listen 443", "listen "+plain+"; listen "+secure, "/etc/nginx", f.dir).Replace(f.documented("nginx", 0, servers))
+	config += strings.NewReplacer("listen 443", "listen "+plain+"; listen "+secure, "/etc/nginx", f.dir).Replace(f.exampleConfig("nginx.conf", servers))
 	f.startBalancer(secure, f.findNginx(), "-e", "stderr", "-c", f.writeFile("nginx.conf", []byte(config+"}\n")))
 	return &Balancer{Plain: &Process{URL: "http://" + plain}, URL: "https://" + secure, CA: cert}
 }
@@ -85,12 +85,12 @@ func (f *Fleet) findNginx() string {
 	return program
 }
 
-// documented returns the nth configuration of docs/operations/proxies.md, with the addresses of the servers. The
-// test's package lies directly below scenarios.
-func (f *Fleet) documented(language string, n int, servers []*Process) string {
-	page, err := os.ReadFile("../../docs/operations/proxies.md")
+// exampleConfig returns a file of deploy/proxies, with the addresses of the servers. The test's package lies
+// directly below scenarios.
+func (f *Fleet) exampleConfig(name string, servers []*Process) string {
+	text, err := os.ReadFile(filepath.Join("../../deploy/proxies", name))
 	must(f.tb, err)
-	config := string(regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllSubmatch(page, -1)[n][1])
+	config := string(text)
 	for i, s := range servers {
 		config = strings.Replace(config, fmt.Sprintf("10.0.0.%d:7070", i+1), strings.TrimPrefix(s.URL, "http://"), 1)
 	}
