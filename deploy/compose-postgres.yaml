@@ -1,4 +1,4 @@
-# Two nova serve on PostgreSQL. Other containers reach both as https://nova:7070. See docs/operations/install.md.
+# Two servers on PostgreSQL. Other containers reach both as https://nova:7070. See docs/operations/install.md.
 x-nova: &nova
   build: {context: .., dockerfile: deploy/Dockerfile}
   command: [serve, --restore, "--listen=:7070", "--metrics-listen=:7080", --tokens=/etc/nova/tokens, --staging-dir=/var/lib/nova]

@@ -1,4 +1,4 @@
-# An auditor is named after its pod, and continues the audit log of that name.
+# The auditors of a fleet. Each is named after its pod, and continues the audit log of that name.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: nova-auditor}

@@ -1,4 +1,4 @@
-# Stars and auditors restart until this has run. Running it again changes nothing.
+# Creates the cluster of a fleet. Its servers and auditors restart until this job has run. Running it again changes nothing.
 apiVersion: batch/v1
 kind: Job
 metadata: {name: nova-init}

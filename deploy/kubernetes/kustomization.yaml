@@ -1,5 +1,5 @@
-# Set the image and the settings, then: kubectl apply -k deploy/kubernetes (see docs/operations/kubernetes.md).
-# Before a new release, scale the stars and auditors to 0: see docs/upgrade.md.
+# A fleet. Set the image and the settings, then: kubectl apply -k deploy/kubernetes (see docs/operations/kubernetes.md).
+# Before a new release, scale the servers and auditors to 0: see docs/upgrade.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [init.yaml, star.yaml, auditor.yaml, restore.yaml]

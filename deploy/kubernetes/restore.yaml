@@ -1,4 +1,4 @@
-# It never runs by itself. After etcd is lost: kubectl create job nova-restore --from=cronjob/nova-restore
+# Restores a fleet's metastore, and never runs by itself. After etcd is lost: kubectl create job nova-restore --from=cronjob/nova-restore
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: nova-restore}

@@ -1,4 +1,4 @@
-# Two nova serve on your PostgreSQL. Set the image, the bucket and its region, then: kubectl apply -f (see docs/operations/kubernetes.md).
+# Two servers on your PostgreSQL. Set the image, the bucket and its region, then: kubectl apply -f (see docs/operations/kubernetes.md).
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: nova-servers}

@@ -1,10 +1,10 @@
-# nova serve, instead of a fleet. Set the image, the bucket and its region, then: kubectl apply -f (see docs/operations/kubernetes.md).
+# One nova serve with a volume. Set the image, the bucket and its region, then: kubectl apply -f (see docs/operations/kubernetes.md).
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: nova-serve}
 spec:
   replicas: 1 # A second one would have an empty volume, and refuse to start.
-  # Otherwise a corrected setting never reaches a pod that is not ready. If it still does not, as on early Kubernetes 1.35, delete the pod.
+  # Without this policy, a corrected setting never reaches a pod that is not ready. If it still does not, as on early Kubernetes 1.35, delete the pod.
   podManagementPolicy: Parallel
   serviceName: nova-serve
   selector: {matchLabels: {app: nova-serve}}

@@ -1,4 +1,4 @@
-# A star is named after its pod. etcd keeps rows for every name, so names must be stable.
+# The servers of a fleet. Each is named after its pod. etcd keeps rows for every name, so names must be stable.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: nova-star}
