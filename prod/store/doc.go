@@ -57,5 +57,25 @@
 // a server that is given one at a part wants
 // it at the complete as well, and refuses uploads that mix (facts of the field).
 // Without TLS a part's ETag is compared with the MD5 of what was sent, if the probe
-// found that the two agree.
+// found that the two agree. Azure always gets an MD5, and no server gets one for a body
+// above maxMD5Body. A part that the server copies, or that splits a chunk, has no checksum
+// on its way, so the auditor reads those chunks back before any ref names the object.
+//
+// # What particular servers do
+//
+// docs/stores.md tells users which servers work. These differences need nothing of them:
+//
+//   - A server that answers a PUT without an ETag, or a delete with another status than 204,
+//     works. Each such request costs a second one that checks its effect.
+//   - Ceph RGW 16 needs MD5s and single PUTs. The probe finds both out.
+//   - R2 demands parts of equal size, so its host names turn single PUTs on.
+//   - With versioning, Versity 1.8 refuses a conditional create over a delete marker, and so
+//     fails one conformance case. Nova gives new objects new keys. But if somebody deletes a slot
+//     of an open chain there, the chain's settlement can wait until the slot is put back.
+//   - SeaweedFS 4.18 passes the probe and fails nova bucket check. Some listings omit keys, such as
+//     one with the prefix "a" after the key "a/2", and a copy does not report a missing source as
+//     such. Concurrent writers of one key wait for a lock, which delays a start by seconds and the
+//     check by minutes.
+//   - A directory bucket lists keys unsorted, so each page of a listing reads the whole prefix.
+//     A verify or a decommission therefore slows down with the square of the number of slots.
 package store

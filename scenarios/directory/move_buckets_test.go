@@ -24,7 +24,7 @@ func TestPostgresMovesBetweenBuckets(t *testing.T) {
 
 // stepsOfAMove returns the commands of the manual's recipe, without the program and --data.
 func stepsOfAMove(t *testing.T) (steps []string) {
-	page, err := os.ReadFile("../../docs/serve.md")
+	page, err := os.ReadFile("../../docs/moving.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "## Moving between buckets")
 	section, _, _ = strings.Cut(section, "\n## ")
