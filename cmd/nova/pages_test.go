@@ -50,10 +50,10 @@ func blocks(t *testing.T, page, language string) (text string) {
 	return text
 }
 
-// The examples of README.md print what the page says, beside nova dev.
+// The examples of README.md print what the page says, beside its first server.
 func TestExamplesOfTheReadme(t *testing.T) {
 	tier.Long(t)
-	_, at := daemonOf(t, []string{"dev", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `--server (\S+)`)
+	_, at := daemonOf(t, []string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, `url=http://(\S+)`)
 	for _, example := range strings.Split("\n"+blocks(t, "../../README.md", "console"), "\n$ ")[1:] {
 		line, want, _ := strings.Cut(example, "\n")
 		c := shell(t.Context(), t, strings.ReplaceAll(line, "127.0.0.1:7070", at[0]))

@@ -16,7 +16,7 @@ import (
 	"nova/scenarios/internal/fleet"
 )
 
-// reader follows "Run it in production" of README.md, and the manual's moves between its setups. Only the
+// reader follows "Run it in production" of README.md in each setup, and the manual's moves between them. Only the
 // paths, the addresses and the dials are its own.
 type reader struct {
 	*rig
@@ -47,14 +47,17 @@ func commandsOf(t *testing.T, file, heading string, count int) (lines []string) 
 }
 
 func newReader(t *testing.T, postgres bool) *reader {
-	setups := commandsOf(t, "README.md", "Run it in production", 5)
-	toBucket := commandsOf(t, "docs/serve.md", "Moving to a bucket", 3)
-	toPostgres := commandsOf(t, "docs/servers.md", "Moving to another metastore", 1)
+	setups := commandsOf(t, "README.md", "Run it in production", 3)
+	onBucket := setups[1]
+	onDisk := strings.Replace(onBucket, " --bucket my-streams", "", 1)
+	onPostgres := strings.Replace(onBucket, "--data data", "--postgres postgres://nova@db/nova --peer-ca tls.crt", 1)
+	toBucket := commandsOf(t, "docs/moving.md", "Moving to a bucket", 3)
+	toPostgres := commandsOf(t, "docs/moving.md", "Moving to another metastore", 1)
 	const tokens = " --tokens tokens"
 	r := &reader{
 		rig: newRig(t), makeToken: setups[0], copy: toBucket[0], finish: toBucket[2],
 		scrub: commandsOf(t, "docs/monitor.md", "The full check", 1)[0],
-		fresh: [3]string(setups[1:4]), serve: [3]string{setups[1], toBucket[1] + tokens, toPostgres[0] + tokens},
+		fresh: [3]string{onDisk, onBucket, onPostgres}, serve: [3]string{onDisk, toBucket[1] + tokens, toPostgres[0] + tokens},
 	}
 	r.stores = fleet.Start(t, r.nova, fleet.Config{NoInit: true, Postgres: postgres, Buckets: []string{"my-streams"}})
 	token, err := r.Command(r.nova, r.args(r.makeToken)...).Output()

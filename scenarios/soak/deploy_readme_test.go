@@ -17,7 +17,12 @@ func TestTheReadmesSetupsServeAnotherMachineOverTLS(t *testing.T) {
 			s := newShippedOnPostgres(t)
 			_, section, _ := strings.Cut(s.file("README.md"), "## Run it in production")
 			lines := regexp.MustCompile(`(?m)^bin/nova (.*)`).FindAllStringSubmatch(section, -1)
-			makeToken, serve, create := lines[0][1], lines[1+i][1], lines[4][1]
+			makeToken, onBucket, create := lines[0][1], lines[1][1], lines[2][1]
+			serve := [...]string{
+				strings.Replace(onBucket, " --bucket my-streams", "", 1),
+				onBucket,
+				strings.Replace(onBucket, "--data data", "--postgres postgres://nova@db/nova --peer-ca tls.crt --peer-name nova.example.com", 1),
+			}[i]
 			s.token = strings.TrimSpace(s.shell(`rm tokens tls.* && "$0" ` + makeToken))
 			s.shell(s.certifies("README.md"))
 			inFolders := strings.NewReplacer(" data ", " /var/lib/nova ", " tokens ", " /etc/nova/tokens ", " tls.", " /etc/nova/tls.")

@@ -33,20 +33,25 @@ func isGoodExample(seed uint64) bool {
 }
 
 func TestReferenceOutputOfTheManual(t *testing.T) {
-	for _, page := range []string{"../../../README.md", "../../../docs/internals/simulator.md"} {
+	const guide = "../../../docs/internals/simulator.md"
+	text, err := os.ReadFile(guide)
+	runs := shownRun.FindAllStringSubmatch(string(text), -1)
+	if err != nil || len(runs) == 0 || len(runs) != strings.Count(string(text), "```text") {
+		t.Fatalf("%s must show a run in each block of text: %v", guide, err)
+	}
+	seed, _ := strconv.ParseUint(runs[0][2], 10, 64)
+	for last := seed + 1000; !isGoodExample(seed); seed++ {
+		if !*rewrite || seed == last {
+			t.Fatalf("%s: seed %d is no good example: run make regenerate PARTS=pages", guide, seed)
+		}
+	}
+	number := strconv.FormatUint(seed, 10)
+	_, out, _ := nova(t, "", "sim", "run", "--seeds", number)
+	for _, page := range []string{"../../../README.md", guide} {
 		text, err := os.ReadFile(page)
-		runs := shownRun.FindAllStringSubmatch(string(text), -1)
-		if err != nil || len(runs) == 0 || len(runs) != strings.Count(string(text), "```text") {
-			t.Fatalf("%s must show a run in each block of text: %v", page, err)
+		if err != nil {
+			t.Fatal(err)
 		}
-		seed, _ := strconv.ParseUint(runs[0][2], 10, 64)
-		for last := seed + 1000; !isGoodExample(seed); seed++ {
-			if !*rewrite || seed == last {
-				t.Fatalf("%s: seed %d is no good example: run make regenerate PARTS=pages", page, seed)
-			}
-		}
-		number := strconv.FormatUint(seed, 10)
-		_, out, _ := nova(t, "", "sim", "run", "--seeds", number)
 		want := shownTest.ReplaceAllString(string(text), "go test ./sim -seed "+number+" -v")
 		for _, run := range runs {
 			want = strings.Replace(want, run[0], run[1]+number+"\n"+excerpt(out, run[3]), 1)
