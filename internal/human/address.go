@@ -42,7 +42,7 @@ func StarURL(text, defaultScheme string) (string, error) {
 	}
 	u, err := url.Parse(s)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.ContainsAny(s, "?#") {
-		return "", fmt.Errorf("%q is no address of a star: give one like http://127.0.0.1:7070", text[strings.LastIndexByte(text, '@')+1:])
+		return "", fmt.Errorf("%q is not the address of a server: give one like http://127.0.0.1:7070", text[strings.LastIndexByte(text, '@')+1:])
 	}
 	if slices.Contains([]string{"/v1", "/console", "/metrics"}, u.Path) {
 		u.Path = ""

@@ -4,7 +4,7 @@ const (
 	restoreDirectory = "stop the server, move the folder etcd out of --data, and start with --restore"
 	restoreSchema    = "stop the servers, and start them with --restore and an empty --postgres-schema"
 	largerQuota      = "start with a larger --etcd-quota-mib, on a disk with room for it"
-	seeCompaction    = "see in the server's log why compaction fails"
+	seeCompaction    = "see in the server's log why the metastore's history is not compacted"
 	stillStarting    = "See the log of nova serve, which may still be starting"
 )
 
@@ -17,7 +17,7 @@ var (
 	CompactMore     = Advice{usual: "compact etcd more often", directory: seeCompaction}
 	StartCompaction = Advice{usual: "start it with --auto-compaction-retention 5m", directory: seeCompaction, postgres: seeCompaction}
 	RaiseQuota      = Advice{usual: "raise the quota", directory: largerQuota, postgres: "raise --postgres-quota-mib"}
-	AllowStatus     = Advice{usual: "let this etcd user call Status", postgres: "check that it answers"}
+	AllowStatus     = Advice{usual: "let this etcd user call Status", directory: "check that it answers", postgres: "check that it answers"}
 	KeepHistory     = Advice{
 		usual:     "raise etcd's --auto-compaction-retention above the time that a backup takes",
 		directory: "see in the server's log why reads or backups stall, and raise its --etcd-history, or its --etcd-quota-mib if the metastore is nearly full",
@@ -35,7 +35,7 @@ var (
 	MoreAuditors = Advice{usual: "run more auditors", directory: "lower the load, give the server more processors", postgres: "run more servers or auditors"}
 	StartAuditor = Advice{usual: "Start one: `nova auditor`", serve: stillStarting, postgres: "Start nova serve, or in a fleet `nova auditor`"}
 	StartStar    = Advice{usual: "Start one: `nova star`", serve: stillStarting, postgres: "Start nova serve, or in a fleet `nova star`"}
-	NameStars    = Advice{usual: "two stars need two names: see --star", serve: "that takes a few seconds after a crash"}
+	NameStars    = Advice{usual: "each server needs its own name: give another --star", serve: "that takes a few seconds after a crash"}
 	FindEtcd     = Advice{usual: "does it run? --etcd names another", directory: "does nova serve run with this --data?"}
 )
 
@@ -87,7 +87,7 @@ var (
 		serve: "a bucket that is gone for good goes into --lost-bucket, and out of the other flags: that gives up what only it holds",
 	}
 	AfterRestore = Advice{
-		usual: "start the stars and auditors with this metastore, and run `nova verify`",
+		usual: "start the servers and auditors with this metastore, and run `nova verify`",
 		serve: "the server starts now: run `nova verify`",
 	}
 )

@@ -153,7 +153,7 @@ func (c *Cache) load(ctx context.Context, token string, again bool) (entry, erro
 
 // unavailable has the code that tells clients that their request had no effect.
 func unavailable(cause error) error {
-	return s2.Errorf(s2.CodeHotServer, "this star cannot check the token in the metastore: try again: %v", cause)
+	return s2.Errorf(s2.CodeHotServer, "this server cannot check the token in the metastore: try again: %v", cause)
 }
 
 func (c *Cache) read(token string, limit *rate.Limiter) (entry, error) {

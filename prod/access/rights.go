@@ -170,7 +170,7 @@ func (r Rights) Delegate(t s2.TokenInfo, now time.Time) (s2.TokenInfo, error) {
 		return t, err
 	}
 	if len(r.IssuersOfNext()) >= MaxDepth {
-		return t, s2.Errorf(s2.CodePermissionDenied, "your token is the last of %d, each issued by the one before, and no such chain may be longer: issue with an earlier one", MaxDepth)
+		return t, s2.Errorf(s2.CodePermissionDenied, "your token is the last of %d, each issued by the one before, and that is the limit: issue the new token with an earlier one", MaxDepth)
 	}
 	want := RightsOf(t).Grants[0]
 	for _, op := range t.Scope.Allowed() {

@@ -42,7 +42,15 @@ func describeCopies(object string, d format.DamagedCopies) DamagedObject {
 
 // String says in one line what is wrong.
 func (d DamagedObject) String() string {
-	return fmt.Sprintf("%s %s: no intact copy in %s, of %s", d.Kind, d.Object, d.Bad, d.Stores)
+	return fmt.Sprintf("%s %s: no intact copy in %s, of %s", d.Noun(), d.Object, d.Bad, d.Stores)
+}
+
+// Noun is the kind in a text for people.
+func (d DamagedObject) Noun() string {
+	if d.Kind == "slot" {
+		return "shared object"
+	}
+	return d.Kind
 }
 
 // DamagedObjects calls f for every object that is recorded as lacking a copy.

@@ -22,7 +22,7 @@ func Decommission(ctx context.Context, c *cluster.Cluster, o coreadmin.Order, pr
 	}
 	h, err := c.OperatorHost("operator", nil, c.Log)
 	if err != nil {
-		return false, r, fmt.Errorf("decommission star %s: %w", o.Star, err)
+		return false, r, fmt.Errorf("decommission server %s: %w", o.Star, err)
 	}
 	var m coreadmin.Decommission
 	v := core.Working
@@ -35,7 +35,7 @@ func Decommission(ctx context.Context, c *cluster.Cluster, o coreadmin.Order, pr
 	})
 	if err != nil {
 		h.EndAsCrash()
-		return false, m.Report, fmt.Errorf("decommission star %s: it goes on when it is run again: %w", o.Star, err)
+		return false, m.Report, fmt.Errorf("decommission server %s (run the command again to continue): %w", o.Star, err)
 	}
 	if m.Report.Phase != 0 {
 		backUpOrder(ctx, c)

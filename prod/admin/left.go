@@ -25,9 +25,9 @@ type Left struct {
 func (l *Left) Hindrance(spell remedy.Speller) string {
 	switch {
 	case l.Missing > 0:
-		return fmt.Sprintf("%s missing: %s", human.Count(l.Missing, "slot"), spell.Command("nova lost ls"))
+		return fmt.Sprintf("%s missing: %s", human.Count(l.Missing, "shared object"), spell.Command("nova lost ls"))
 	case l.Parked > 0:
-		return fmt.Sprintf("%s failed for good: %s", human.Count(l.Parked, "batch"), spell.Command("nova parked ls"))
+		return fmt.Sprintf("%s failed for good: %s", human.Count(l.Parked, "compaction task"), spell.Command("nova parked ls"))
 	}
 	return ""
 }
@@ -59,7 +59,7 @@ func LeftOf(ctx context.Context, c *cluster.Metadata) (stars map[string]*Left, e
 		stars[k.Star].add(&m)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read what stars have left: %w", err)
+		return nil, fmt.Errorf("read what servers have left to compact: %w", err)
 	}
 	return stars, nil
 }

@@ -202,7 +202,7 @@ func batchMarks(ctx context.Context, c *cluster.Metadata, f func(keys.Due, forma
 			}
 			return nil
 		}); err != nil {
-			return fmt.Errorf("list missing slots: %w", err)
+			return fmt.Errorf("list missing shared objects: %w", err)
 		}
 	}
 	return nil
@@ -256,8 +256,8 @@ func AcceptLost(ctx context.Context, s *star.Session, loss coreadmin.Loss) (rang
 		}
 	}
 	if len(accepted) == 0 && !slices.ContainsFunc(ranges, func(r AcceptedRange) bool { return r.Row != "" }) {
-		return nil, fmt.Errorf("accept a loss: no marker of these slots waits for them any more: "+
-			"list again what is missing; %s names markers that are parked",
+		return nil, fmt.Errorf("accept a loss: no task waits for these shared objects any more: "+
+			"list again what is missing; %s names the tasks that are parked",
 			s.Cluster.Spell.Command("nova parked ls"))
 	}
 	for waiting := true; waiting; {
@@ -269,7 +269,7 @@ func AcceptLost(ctx context.Context, s *star.Session, loss coreadmin.Loss) (rang
 			select {
 			case <-time.After(time.Duration(s.Cluster.Dials.PollEvery) * time.Millisecond):
 			case <-ctx.Done():
-				return nil, fmt.Errorf("%w: the loss is accepted, and no auditor has looked at the slots yet: does one run? %w", records.ErrUndecided, ctx.Err())
+				return nil, fmt.Errorf("%w: the loss is accepted, and no auditor has checked the shared objects yet: does one run? %w", records.ErrUndecided, ctx.Err())
 			}
 		}
 	}
@@ -350,7 +350,7 @@ func acceptLoss(ctx context.Context, c *cluster.Cluster, loss *coreadmin.Loss, a
 		return err
 	}
 	if v != core.Done {
-		return fmt.Errorf("accept a loss: %w: does the metastore answer? Give the order again", records.ErrUndecided)
+		return fmt.Errorf("accept a loss: %w: check that the metastore answers, and run the command again", records.ErrUndecided)
 	}
 	for _, a := range m.Accepted {
 		for _, slot := range a.Slots {

@@ -33,6 +33,14 @@ type Node struct {
 	ConfiguredReplicas int          `json:"configured_replicas,omitempty"`
 }
 
+// Noun is the kind in a text for people.
+func (n *Node) Noun() string {
+	if n.Kind == "star" {
+		return "server"
+	}
+	return n.Kind
+}
+
 // Nodes lists the auditors that are alive, and every star that is alive, has a
 // chain record, or is decommissioned, at one revision.
 func Nodes(ctx context.Context, c *cluster.Metadata) ([]Node, error) {

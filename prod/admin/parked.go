@@ -46,7 +46,7 @@ func Parked(ctx context.Context, c *cluster.Metadata, duty string, f func(Parked
 		return f(m)
 	})
 	if err != nil {
-		return fmt.Errorf("list parked markers: %w", err)
+		return fmt.Errorf("list parked tasks: %w", err)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func Unpark(ctx context.Context, c *cluster.Cluster, o coreadmin.Unparking) (cor
 	// The markers get new dates. As for an auditor, the clock must agree with the stores'.
 	h, err := c.OperatorHost("operator", nil, c.Log)
 	if err != nil {
-		return m, fmt.Errorf("put parked markers back: %w", err)
+		return m, fmt.Errorf("retry parked tasks: %w", err)
 	}
 	v := core.Working
 	err = h.Run(ctx, func(t core.Turn) bool {
@@ -68,7 +68,7 @@ func Unpark(ctx context.Context, c *cluster.Cluster, o coreadmin.Unparking) (cor
 	})
 	if err != nil {
 		h.EndAsCrash()
-		return m, fmt.Errorf("put parked markers back: %w: %w", records.ErrUndecided, err)
+		return m, fmt.Errorf("retry parked tasks: %w: %w", records.ErrUndecided, err)
 	}
 	if err := h.ReleaseLeases(ctx); err != nil {
 		return m, err
@@ -77,7 +77,7 @@ func Unpark(ctx context.Context, c *cluster.Cluster, o coreadmin.Unparking) (cor
 		backUpOrder(ctx, c)
 	}
 	if v != core.Done {
-		return m, fmt.Errorf("put parked markers back: %w: do the metastore and the stores answer? Markers get new dates, and so the stores' clocks are asked", records.ErrUndecided)
+		return m, fmt.Errorf("retry parked tasks: %w: check that the metastore and the buckets answer. A retried task is dated by the buckets' clocks", records.ErrUndecided)
 	}
 	return m, nil
 }

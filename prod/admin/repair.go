@@ -68,7 +68,7 @@ func answers(ctx context.Context, name core.Store, s *store.Store) bool {
 func (b *allBuckets) probeHome(ctx context.Context) error {
 	probe := core.Obj{Store: b.c.Stores.Home(core.Standard), Key: store.ProbePrefix + strings.ToLower(rand.Text())}
 	if r := b.Driver.Ensure(ctx, core.Create(probe, core.LiteralBody("x"), b.c.Dials.NotAfter(b.c.Now()))); r.Outcome != core.OK && r.Outcome != core.Exists {
-		return b.Driver.Explain(fmt.Errorf("%s takes no writes (%s), and is needed as the home of settled objects", b.c.NameStore(probe.Store), r.Outcome))
+		return b.Driver.Explain(fmt.Errorf("%s takes no writes (%s), and is needed as the primary bucket, which holds the compacted objects", b.c.NameStore(probe.Store), r.Outcome))
 	}
 	defer b.Driver.Do(ctx, core.Delete(probe)) // If it stays, the next process to start deletes it.
 	for _, other := range without(b.answering, probe.Store) {
@@ -101,7 +101,7 @@ func (b *allBuckets) salvage(stores []core.Store) *salvage.Cluster {
 func checkStopped(ctx context.Context, c *cluster.Metadata) error {
 	nodes, err := Nodes(ctx, c)
 	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Alive }); i >= 0 {
-		return fmt.Errorf("%s %s is running: stop every star and auditor first", nodes[i].Kind, nodes[i].Name)
+		return fmt.Errorf("%s %s is running: stop every server and auditor first", nodes[i].Noun(), nodes[i].Name)
 	}
 	return err
 }

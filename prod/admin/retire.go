@@ -122,7 +122,7 @@ func (b *allBuckets) survey(ctx context.Context, gone core.Store, r *Retirement)
 	}
 	misplaced, err := b.moveHome(ctx, coreadmin.RepairOrder{Stores: []core.Store{gone}, DryRun: true})
 	if err == nil && misplaced.Found+misplaced.Left > 0 {
-		err = fmt.Errorf("it has settled objects that belong in the home, or cannot be listed: run %s first",
+		err = fmt.Errorf("it has compacted objects that belong in the primary bucket, or cannot be listed: run %s first",
 			b.c.Spell.Command("nova bucket repair"))
 	}
 	return err
@@ -140,7 +140,7 @@ func (b *allBuckets) checkRetire(ctx context.Context, o *RetireOptions, r *Retir
 		return refused
 	}
 	if err := b.checkCanRebuild(ctx, core.Store(o.Bucket)); err != nil {
-		return errors.Join(refused, fmt.Errorf("it is the home of settled objects, and %w", err))
+		return errors.Join(refused, fmt.Errorf("it is the primary bucket, which holds the compacted objects, and %w", err))
 	}
 	return errors.Join(refused, b.probeHome(ctx))
 }
@@ -195,7 +195,7 @@ func (b *allBuckets) checkNoWriter(ctx context.Context, o *RetireOptions, r *Ret
 	}
 	for _, star := range slices.Sorted(maps.Keys(registered)) {
 		if len(stores[star]) == 0 || slices.Contains(stores[star], gone) {
-			return fmt.Errorf("star %s may still write to it: restart the star without this bucket, stop it, or give --accept-loss, which gives up what it writes only there", star)
+			return fmt.Errorf("server %s may still write to it: restart that server without this bucket, stop it, or give --accept-loss, which gives up what it writes only there", star)
 		}
 	}
 	return nil

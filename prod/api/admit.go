@@ -46,8 +46,8 @@ func (h *handler) admit(w http.ResponseWriter, r *http.Request) error {
 
 // A read ends with one of these when the process ends.
 var (
-	errClosing       = s2.Errorf(s2.CodeServerDraining, "this star is closing: ask another")
-	errLeaderClosing = s2.Errorf(s2.CodeUnavailable, "the star that serves the stream is closing: ask again")
+	errClosing       = s2.Errorf(s2.CodeServerDraining, "this server is stopping: send the request to another")
+	errLeaderClosing = s2.Errorf(s2.CodeUnavailable, "the server that leads the stream is stopping: try again")
 )
 
 // advisesReconnect reports whether a request's client should give up its connection. That of a

@@ -113,7 +113,7 @@ func (c *changing[T]) readAgain(state string) {
 		c.value.Store(&value)
 		c.log.Info("a file was read again", "files", c.paths)
 	} else if state != c.state {
-		c.log.Error("a file has changed and cannot be used: what it said before holds on", "files", c.paths, "err", err)
+		c.log.Error("a file has changed and cannot be used: its previous contents still apply", "files", c.paths, "err", err)
 	}
 	c.state, c.readAt, c.err = state, time.Now(), err
 }

@@ -85,8 +85,8 @@ func TestSessionsDrainWhenTheirStarCloses(t *testing.T) {
 				status int
 				part   string
 			}{
-				"between frames": {nil, 502, "this star is closing"},
-				"inside a frame": {refused[:6], 502, "this star is closing"},
+				"between frames": {nil, 502, "this server is stopping"},
+				"inside a frame": {refused[:6], 502, "this server is stopping"},
 				"refused":        {refused, 412, "seq_num_mismatch"},
 			} {
 				t.Run(protocol+"/"+leader+"/"+name, func(t *testing.T) {

@@ -19,7 +19,7 @@ func (h *handler) location() s2.Location {
 // checkLocation refuses any location but the cluster's. nil asks for the default.
 func (h *handler) checkLocation(name *string) error {
 	if name != nil && *name != h.Location {
-		return s2.Errorf(s2.CodeInvalid, "there is no location %q: this cluster's only one is %q (the stars' --location)", *name, h.Location)
+		return s2.Errorf(s2.CodeInvalid, "there is no location %q: this cluster's only one is %q (the servers' --location)", *name, h.Location)
 	}
 	return nil
 }

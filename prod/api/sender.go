@@ -156,7 +156,7 @@ func (s *sender) interruption() error {
 	case lapsed(s.ctx) != nil:
 		return lapsed(s.ctx)
 	case errors.Is(context.Cause(s.ctx), budget.ErrRecalled):
-		return recalled{s2.Errorf(s2.CodeRateLimited, "the request is cut off: %v: send what is not in again", budget.ErrRecalled)}
+		return recalled{s2.Errorf(s2.CodeRateLimited, "the request is cut off: %v: send the records that are not acknowledged again", budget.ErrRecalled)}
 	}
 	return duplex.ErrCutShort
 }

@@ -87,7 +87,7 @@ func (d *Log) FollowBacklogs(ctx context.Context, count func(context.Context, ke
 		}
 		for _, q := range d.slowQueues() {
 			due, err := count(ctx, q)
-			counts[q].Log(d.log, "the backlog of the slow duty "+q.String()+" was not counted", err)
+			counts[q].Log(d.log, "the backlog of the slow background job "+q.String()+" was not counted", err)
 			if err != nil {
 				break
 			}

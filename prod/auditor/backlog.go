@@ -57,14 +57,14 @@ func backlogIn(ctx context.Context, c *cluster.Metadata, q keys.Queue, shards []
 	for _, shard := range shards {
 		parked, err := c.Meta.Count(ctx, rangeStart(keys.ParkedRange(q, shard)), rangeEnd(keys.ParkedRange(q, shard)))
 		if err != nil {
-			return b, fmt.Errorf("count the parked markers of queue %s: %w", q, err)
+			return b, fmt.Errorf("count the parked tasks of queue %s: %w", q, err)
 		}
 		b.Parked += parked
 		_, end := keys.DrainRange(q, shard, now-grace+ahead)
 		from, ripe := keys.DrainRange(q, shard, now-grace)
 		first, err := c.Meta.Rows(ctx, 0, from, end, 1)
 		if err != nil {
-			return b, fmt.Errorf("find the oldest marker of queue %s: %w", q, err)
+			return b, fmt.Errorf("find the oldest task of queue %s: %w", q, err)
 		}
 		if len(first.Rows) == 0 {
 			continue
@@ -77,7 +77,7 @@ func backlogIn(ctx context.Context, c *cluster.Metadata, q keys.Queue, shards []
 		}
 		n, err := c.Meta.Count(ctx, from, ripe)
 		if err != nil {
-			return b, fmt.Errorf("count the markers of queue %s: %w", q, err)
+			return b, fmt.Errorf("count the tasks of queue %s: %w", q, err)
 		}
 		b.Due += n
 		if d, err := keys.ParseDue(first.Rows[0].Key); err == nil && q != keys.GC {
@@ -88,7 +88,7 @@ func backlogIn(ctx context.Context, c *cluster.Metadata, q keys.Queue, shards []
 		from, end := keys.EmptyHintsRange()
 		hints, err := c.Meta.Count(ctx, from, end)
 		if err != nil {
-			return b, fmt.Errorf("count the empty streams that stars are to delete: %w", err)
+			return b, fmt.Errorf("count the empty streams that servers are to delete: %w", err)
 		}
 		b.Due += hints
 	}

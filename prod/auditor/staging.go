@@ -23,7 +23,7 @@ func newStaging(cfg *Config, log *slog.Logger) *driver.Staging {
 	rarely := rate.Sometimes{Interval: 10 * time.Minute}
 	warn := func(err error) {
 		rarely.Do(func() {
-			log.Warn("slots cannot be staged on disk, so rewrites of small streams send more requests: give --staging-dir a writable directory with room for --staging-mib", "err", err)
+			log.Warn("the staging file cannot be used, so the compaction of small streams sends more requests: give --staging-dir a writable directory with room for --staging-mib", "err", err)
 		})
 	}
 	if cfg.StagingFile != nil {

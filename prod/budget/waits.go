@@ -29,7 +29,7 @@ var descriptions = [Resources]struct{ label, what, flag string }{
 	Sessions:         {"sessions", "memory for sessions", "--memory-mib"},
 	Uploads:          {"uploads", "memory for uploads", "--memory-mib"},
 	Appends:          {"appends", "memory for appends", "--memory-mib"},
-	Slots:            {"slots", "room in slots", "--slot-mib"},
+	Slots:            {"slots", "room in shared objects", "--slot-mib"},
 	Reads:            {"reads", "memory for reads", "--memory-mib"},
 	Answers:          {"answers", "memory for answers", "--memory-mib"},
 	StoreConnections: {"store_connections", "connections to a bucket", "--memory-mib"},

@@ -100,7 +100,7 @@ func New(addresses string, options ...Option) (*Client, error) {
 		c.stars = append(c.stars, star)
 	}
 	if len(c.stars) == 0 {
-		return nil, errors.New("there is no address of a star: give one like http://127.0.0.1:7070")
+		return nil, errors.New("no server's address is given: give one like http://127.0.0.1:7070")
 	}
 	c.route.redirects = make([]atomic.Pointer[int], len(c.stars))
 	for _, o := range options {
@@ -192,7 +192,7 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return nil, &unreached{s2.Errorf(s2.CodeHotServer, "the certificate of %s is not trusted: %v", star, err), err}
 	case err != nil && !connected:
-		return nil, &unreached{s2.Errorf(s2.CodeHotServer, "the star at %s cannot be reached (does it run?): %v", star, err), err}
+		return nil, &unreached{s2.Errorf(s2.CodeHotServer, "the server at %s cannot be reached (does it run?): %v", star, err), err}
 	case err != nil:
 		return nil, fmt.Errorf("%s %s at %s: %w", r.method, r.path, star, err)
 	}
@@ -267,7 +267,7 @@ const (
 type errSilent time.Duration
 
 func (e errSilent) Error() string {
-	return fmt.Sprintf("the star has not answered for %v", time.Duration(e))
+	return fmt.Sprintf("the server has not answered for %v", time.Duration(e))
 }
 
 // attempt sends a request once, and reads the whole answer.

@@ -122,7 +122,7 @@ func TestOnlyAStarsResponseIsASuccess(t *testing.T) {
 		{202, "text/html", page, "202 Accepted"},
 		{401, "text/html", page, "sign-in page"},
 		{413, "text/html", "<html>too large</html>", "client_max_body_size"},
-		{502, "text/html", "<html>bad</html>", "no response from the star"},
+		{502, "text/html", "<html>bad</html>", "no response from the server"},
 		{400, "text/plain", "Client sent an HTTP request to an HTTPS server.\n", "to an HTTPS server"},
 	} {
 		writes, reads := calls(t.Context(), connect(t, listen(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -136,7 +136,7 @@ func TestOnlyAStarsResponseIsASuccess(t *testing.T) {
 		}
 		for _, errs := range []map[string]error{writes, reads} {
 			for name, err := range errs {
-				if err == nil || !strings.Contains(err.Error(), "not a star's") || !strings.Contains(err.Error(), c.says) || strings.ContainsAny(err.Error(), "<\x1b") {
+				if err == nil || !strings.Contains(err.Error(), "not from a Nova server") || !strings.Contains(err.Error(), c.says) || strings.ContainsAny(err.Error(), "<\x1b") {
 					t.Errorf("%s, answered by %d and %s: %v", name, c.status, c.kind, err)
 				}
 			}

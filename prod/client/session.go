@@ -134,7 +134,7 @@ func (w *Writer) takeAcks(ctx context.Context, from io.Reader) error {
 		}
 		ack, err := s2.DecodeAppendAck(f.Body)
 		if err != nil || w.isIdle() {
-			return fmt.Errorf("the star acknowledges what was not sent: %v", err)
+			return fmt.Errorf("the server acknowledges what was not sent: %v", err)
 		}
 		w.acked(ack.Start, ack.End)
 	}

@@ -15,7 +15,7 @@ const lateWithin, lookEvery = 5 * time.Second, 250 * time.Millisecond
 var (
 	errMayStillLand = errors.New("the records are not in the stream yet, but may still be on their way")
 	errMayBeOwn     = fmt.Errorf("%w: equal records are at their position, without a tag that says whose they are", ErrUndecided)
-	errNotMoved     = errors.New("a star has refused the position at which the stream ends")
+	errNotMoved     = errors.New("a server has refused the position at which the stream ends")
 )
 
 // settle decides how to go on after a session. Without an error the next one begins at once.

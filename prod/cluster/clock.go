@@ -59,7 +59,7 @@ func (h *ClockCheck) CheckClock(ctx context.Context, what string, n int) error {
 	ahead, known := h.measure(ctx)
 	switch {
 	case !known:
-		return fmt.Errorf("%d %s were not sent: no answer of a store has shown its clock yet, and graces are measured by this process's", n, what)
+		return fmt.Errorf("%d %s were not sent: no answer of a store has shown its clock yet, so this process cannot check its own, by which it times deletions", n, what)
 	case ahead > h.allowed || ahead < -h.allowed:
 		return fmt.Errorf("%d %s were not sent: the store's clock is %d ms ahead of this process's, and %d are allowed: set the clocks", n, what, ahead, h.allowed)
 	}

@@ -115,7 +115,7 @@ func (c *Config) CheckReplicas() error {
 
 func CheckReplicas(d *core.Dials, class core.Class, buckets int) error {
 	if most := min(buckets, format.MaxStores); most > 0 && d.MinReplicas > most {
-		return fmt.Errorf("--min-replicas is %d, and its chains can have %d: give more buckets of class %s, or a lower number", d.MinReplicas, most, class)
+		return fmt.Errorf("--min-replicas is %d, and this server can write only %d: give more buckets of class %s, or a lower number", d.MinReplicas, most, class)
 	}
 	return nil
 }

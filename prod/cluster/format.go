@@ -62,7 +62,7 @@ func (c *Cluster) WatchFormat() error {
 			return gate.ErrReplaced
 		}
 		if err == nil && m.Home() != c.identity.Home() {
-			return fmt.Errorf("the home of settled objects is bucket %s now: start the process with it as the first --standard-bucket", m.Home())
+			return fmt.Errorf("the primary bucket is %s now: start the process with it as the first --standard-bucket", m.Home())
 		}
 	}
 }

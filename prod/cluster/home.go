@@ -16,8 +16,8 @@ import (
 
 // ErrOtherHome is wrapped by the error of a process whose first standard bucket is not the
 // cluster's home. A catalog entry names no store, so nobody would find what that process writes.
-var ErrOtherHome = errors.New("give the home as the first --standard-bucket, even while it is down. " +
-	"If a process has run with another first bucket, run nova bucket repair. If the home is lost for good, see nova bucket retire --help")
+var ErrOtherHome = errors.New("give the primary bucket as the first --standard-bucket, even while it is down. " +
+	"If a process has run with another first bucket, run nova bucket repair. If the primary bucket is lost for good, see nova bucket retire --help")
 
 // CheckHome refuses a cluster that was opened with another home than its own. No star, auditor or
 // session starts on it. Backups may be taken all the same.
@@ -31,7 +31,7 @@ func (c *Buckets) TakeStoresAsGiven() { c.identity.Stores = c.Stores.ByClass[cor
 
 func CheckHome(m format.Membership, first core.Store) error {
 	if first != m.Home() {
-		return fmt.Errorf("%s keeps its settled objects in bucket %s, and this process would look for them in %s: %w", m.Cluster, m.Home(), first, ErrOtherHome)
+		return fmt.Errorf("%s keeps its compacted objects in bucket %s, and this process would look for them in %s: %w", m.Cluster, m.Home(), first, ErrOtherHome)
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func (c *Buckets) checkSlotsStay(ctx context.Context, from core.Store, objects [
 	if _, definite := r.Found(); definite {
 		return nil
 	}
-	return fmt.Errorf("%d deletes were not sent: slots stay while the home, bucket %s, does not answer", len(objects), home)
+	return fmt.Errorf("%d deletes were not sent: shared objects are kept while the primary bucket, %s, does not answer", len(objects), home)
 }
 
 func (c *Base) InUse(stores []core.Store) []core.Store {

@@ -26,7 +26,7 @@ func (c *Base) checkAgreement() error {
 	if c.identity.ID == "" || mine == c.identity.Agreement {
 		return nil
 	}
-	return remedy.AgreeOnDials.Errorf("the processes of %s have agreed on %s, and the dials of this one say %s",
+	return remedy.AgreeOnDials.Errorf("the processes of %s have agreed on %s, and this process has %s",
 		c.identity.Cluster, describe(c.identity.Agreement), describe(mine))
 }
 
@@ -43,7 +43,7 @@ func (c *Config) dialsIn(m format.Membership) core.Dials {
 // describe writes an agreement for people.
 func describe(a format.Agreement) string {
 	t := func(t core.Ms) time.Duration { return time.Duration(t) * time.Millisecond }
-	return fmt.Sprintf("a read grace of %v (plans live for %v, footers for %v), an orphan grace of %v, requests of %v, clocks %v apart and %d shards",
+	return fmt.Sprintf("an undo window of %v (index entries cached for %v, footers for %v), unused objects kept for %v, requests of %v, clocks %v apart and %d parts of each task queue",
 		t(a.ReadGrace), t(a.PlanTTL), t(a.FooterLife), t(a.OrphanGrace), t(a.RequestLife), t(a.Skew), a.Shards)
 }
 
@@ -251,7 +251,7 @@ func (i *initialization) checkSettings(ctx context.Context, s *store.Store, c fo
 // CheckShards refuses another number than the cluster's: markers would be where nobody looks for them.
 func (c *Config) CheckShards(m format.Membership) error {
 	if m.ID != "" && m.Shards != uint64(c.Dials.Shards) {
-		return fmt.Errorf("%s has %d shards, and the dials say %d: that never changes. Is --local-dials given here, and was not before, or the other way round?", m.Cluster, m.Shards, c.Dials.Shards)
+		return fmt.Errorf("%s divides each task queue into %d parts, which cannot change, and this process expects %d: give --local-dials only if the cluster was made with it", m.Cluster, m.Shards, c.Dials.Shards)
 	}
 	return nil
 }
@@ -260,7 +260,7 @@ func (c *Config) CheckShards(m format.Membership) error {
 func (i *initialization) checkNobodyRuns(ctx context.Context, m format.Membership) error {
 	found, err := registered(ctx, i.Meta)
 	if len(found) > 0 {
-		return fmt.Errorf("%s runs, with %s: to change that to %s, stop its stars and auditors first", m.Cluster, describe(m.Agreement), describe(format.AgreementOf(&i.Dials)))
+		return fmt.Errorf("%s runs, with %s: to change that to %s, stop its servers and auditors first", m.Cluster, describe(m.Agreement), describe(format.AgreementOf(&i.Dials)))
 	}
 	return err
 }

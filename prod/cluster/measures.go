@@ -33,8 +33,8 @@ func (m *measures) ready() *measures {
 			return prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: durations}, labels)
 		}
 		m.requests = histogram("nova_request_duration_seconds", "Duration of operations on a store or on the metastore, including queueing and retries", "of", "operation", "outcome")
-		m.duties = histogram("nova_duty_duration_seconds", "How long a duty worked on one marker", "duty")
-		m.refScans = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "nova_duty_ref_scans_total", Help: "Scans of refs in the metastore that a duty made"}, []string{"duty"})
+		m.duties = histogram("nova_duty_duration_seconds", "How long a background job worked on one task", "duty")
+		m.refScans = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "nova_duty_ref_scans_total", Help: "Scans of the index that a background job made"}, []string{"duty"})
 		m.served = histogram("nova_http_request_duration_seconds", "How long requests of clients took", "route", "code")
 		m.unknown = prometheus.NewCounter(prometheus.CounterOpts{Name: "nova_http_unknown_headers_total", Help: "Request headers that begin with S2- and that Nova ignored; the log names them"})
 	})

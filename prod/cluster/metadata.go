@@ -89,7 +89,7 @@ func (c *Metadata) Markers(ctx context.Context) (map[string]int64, error) {
 		_, end := keys.MarkersRange(q, keys.MaxShards-1)
 		n, err := c.Meta.Count(ctx, from, end)
 		if err != nil {
-			return nil, fmt.Errorf("count the markers of queue %s: %w", q, err)
+			return nil, fmt.Errorf("count the tasks of queue %s: %w", q, err)
 		}
 		all[q.String()] = n
 	}

@@ -143,7 +143,7 @@ func (c *Cluster) finishMove(ctx context.Context) {
 	if s == nil {
 		return
 	}
-	err := errors.New("no term could be taken")
+	err := errors.New("the start of this process could not be recorded in the buckets")
 	if c.Gate.TakeTerm(ctx) {
 		err = mirror.MarkTaken(ctx, s, copies.Moved)
 	}

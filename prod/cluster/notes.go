@@ -16,15 +16,15 @@ var loggedNotes = map[core.NoteKind]struct {
 }{
 	core.NoteOrphanReclaimed:     {slog.LevelInfo, "reclaim: orphan reclaimed"},
 	core.NoteOrphanUploadAborted: {slog.LevelInfo, "reclaim: unfinished uploads aborted"},
-	core.NotePublishMidRow:       {slog.LevelError, "a swap was refused: the existing object at its key ends in the middle of a row"},
+	core.NotePublishMidRow:       {slog.LevelError, "a compaction was refused: the object that already has its key ends in the middle of an index entry"},
 	core.NoteMissing:             {slog.LevelError, "objects are missing or damaged: no store has them intact. Auditors keep looking"},
 	core.NoteHeld:                {slog.LevelWarn, "work waits for missing objects"},
 	core.NoteLost:                {slog.LevelError, "records are lost, as an operator has accepted: reads of them say so"},
-	core.NoteRebuilt:             {slog.LevelWarn, "a missing or damaged settled object was rebuilt from other copies of its records: none is lost"},
-	core.NoteDutyParked:          {slog.LevelWarn, "a marker failed for good and is parked"},
-	core.NoteFarAhead:            {slog.LevelWarn, "a marker is due too far ahead, and is rescheduled: the undo window or another wait was shortened, or a clock was wrong"},
-	core.NoteStarGone:            {slog.LevelInfo, "a star is taken out of use for good"},
-	core.NoteStarRefused:         {slog.LevelWarn, "a star that was taken out of use for good wants to serve: it is refused"},
+	core.NoteRebuilt:             {slog.LevelWarn, "a missing or damaged compacted object was rebuilt from other copies of its records: none is lost"},
+	core.NoteDutyParked:          {slog.LevelWarn, "a task failed for good and is parked"},
+	core.NoteFarAhead:            {slog.LevelWarn, "a task is due too far ahead, and is rescheduled: the undo window or another wait was shortened, or a clock was wrong"},
+	core.NoteStarGone:            {slog.LevelInfo, "a server is decommissioned"},
+	core.NoteStarRefused:         {slog.LevelWarn, "a decommissioned server wants to serve under its old name, and is refused"},
 }
 
 var explainedBy = map[core.NoteKind]remedy.Command{
@@ -32,8 +32,8 @@ var explainedBy = map[core.NoteKind]remedy.Command{
 }
 
 // slotDropped is logged for a NoteGarbageSwept with a key.
-const slotDropped = "a cut drops an intact slot: its records were never acknowledged, " +
-	"unless a bucket has lost an object of this chain. It is kept for a day after the cut"
+const slotDropped = "an intact shared object lies past the end of a server's write-ahead log, and is dropped: its records were never acknowledged, " +
+	"unless a bucket has lost an earlier object of that log. It is kept for a day after the log has ended"
 
 // countAndLog counts a note, and logs it if it is one to be said.
 func countAndLog(t *Counters, log *slog.Logger) func(core.Note) {

@@ -23,8 +23,8 @@ func TestWhatIsSaid(t *testing.T) {
 	}{
 		{core.Note{Kind: core.NoteOrphanReclaimed, N: 1, Key: "data/b/x"}, `level=INFO msg="reclaim: orphan reclaimed" of=data/b/x count=1`},
 		{core.Note{Kind: core.NoteLost, N: 7, Key: "data/b/y"}, "level=ERROR msg=\"records are lost"},
-		{core.Note{Kind: core.NotePublishMidRow, N: 1}, "level=ERROR msg=\"a swap was refused"},
-		{core.Note{Kind: core.NoteDutyParked, N: 1, Key: "due/reap/k"}, "level=WARN msg=\"a marker failed for good"},
+		{core.Note{Kind: core.NotePublishMidRow, N: 1}, "level=ERROR msg=\"a compaction was refused"},
+		{core.Note{Kind: core.NoteDutyParked, N: 1, Key: "due/reap/k"}, "level=WARN msg=\"a task failed for good"},
 		{core.Note{Kind: core.NoteReapDeleted, N: 1, Key: "data/b/z"}, ""},
 	} {
 		out.Reset()

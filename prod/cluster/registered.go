@@ -46,13 +46,13 @@ func registered(ctx context.Context, meta meta.Database) (found []string, _ erro
 		from, end := rows()
 		page, err := meta.Rows(ctx, 0, from, end, maxProcesses)
 		if err != nil {
-			return nil, fmt.Errorf("ask the metastore whether a star or an auditor runs: %w", FailedRead{Err: err})
+			return nil, fmt.Errorf("ask the metastore whether a server or an auditor runs: %w", FailedRead{Err: err})
 		}
 		for _, row := range page.Rows { // Some are pauses.
 			if process, err := keys.ParseAuditor(row.Key); err == nil {
 				found = append(found, "auditor "+process)
 			} else if name, err := keys.ParseStar(row.Key); err == nil {
-				found = append(found, "star "+name)
+				found = append(found, "server "+name)
 			}
 		}
 	}

@@ -215,10 +215,10 @@ func (c *Buckets) awaitStore(reached *atomic.Bool, s *store.Store, why error) {
 		switch {
 		case err == nil:
 			reached.Store(true)
-			log.Info("the store that was away at the start is here")
+			log.Info("the store that was unavailable at the start answers now")
 			return
 		case IsUnfit(err) && !said:
-			log.Error("the store that was away at the start cannot be used, and stays down", "err", err)
+			log.Error("the store that was unavailable at the start cannot be used, and stays down", "err", err)
 			said = true
 		}
 	}

@@ -72,7 +72,7 @@ func testAStoreThatIsAwayAtTheStart(t *testing.T) {
 	ask(core.Unknown)
 	full := http.HandlerFunc(stores.S3Handler.ServeHTTP)
 	at.Store(&full)
-	log.AwaitLine(t, "is here")
-	log.AwaitLine(t, "is here") // both of them
+	log.AwaitLine(t, "answers now")
+	log.AwaitLine(t, "answers now") // both of them
 	ask(core.Absent)
 }

@@ -55,8 +55,8 @@ func (d *Driver) stage(slot core.Obj, footer format.FooterWindow, off int64) (aw
 }
 
 var (
-	errFooterFirst = errors.New("the slot is not fetched whole")
-	errNoFooter    = errors.New("the slot's footer cannot be read")
+	errFooterFirst = errors.New("the shared object is not fetched whole")
+	errNoFooter    = errors.New("the shared object's footer cannot be read")
 	// errOutage ends the fetches that were queued when another gave up. Thousands might each await a timeout.
 	errOutage = errors.New("the store is unavailable")
 )

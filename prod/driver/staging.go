@@ -49,7 +49,7 @@ func NewStaging(dir string, size int64, failed func(error)) (*Staging, error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("make a temporary file for slots: %w", err)
+		return nil, fmt.Errorf("make the staging file: %w", err)
 	}
 	return NewStagingIn(file, size, failed), nil
 }

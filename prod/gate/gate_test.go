@@ -82,7 +82,7 @@ func (r *rig) config() Config {
 type bugLog struct{ t *testing.T }
 
 func (l bugLog) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte("this is a bug")) || bytes.Contains(line, []byte("term is damaged")) {
+	if bytes.Contains(line, []byte("this is a bug")) || bytes.Contains(line, []byte("unfinished start is damaged")) {
 		l.t.Errorf("%s", line)
 	}
 	return len(line), nil

@@ -12,7 +12,7 @@ import (
 	"nova/prod/driver"
 )
 
-var errNoTerm = errors.New("the term cannot be recorded in the buckets, which needs the metastore and a standard store")
+var errNoTerm = errors.New("the start of this process cannot be recorded in the buckets, which needs the metastore and a standard store")
 
 // term is the process's progress with backup.TakeTerm since it connected to etcd.
 type term struct {
@@ -135,7 +135,7 @@ func (g *Gate) noteUnreadable(store core.Store, key, before string) {
 		return
 	}
 	if key == before {
-		g.Log.Error("the object of an unfinished term is damaged: make sure that no copy of the metastore is in use, and delete it",
+		g.Log.Error("the object that records an unfinished start is damaged: make sure that no copy of the metastore is in use, and delete it",
 			"object", string(store)+"/"+g.ClusterID+"/"+key)
 	}
 	g.mu.Lock()

@@ -58,7 +58,7 @@ func (c *copier) spares(key string, err error) bool {
 	if !errors.Is(err, errDamaged) || !c.isSpare(key) {
 		return false
 	}
-	c.Log.Warn("a damaged object is left out, because no ref names it in the copy", "key", key)
+	c.Log.Warn("a damaged object is left out, because the copy's index does not name it", "key", key)
 	c.spared.Store(key, true)
 	return true
 }
@@ -93,11 +93,11 @@ func (c *copier) checkSlots(ctx context.Context, chosen []core.Item, recent *mir
 		case err != nil:
 			return err
 		case !committed && c.isStopped(): // A star that runs would have written the slot by now.
-			c.Log.Warn("no server runs, and its last slots have a gap, as is normal after a crash: a restore ends before it", "missing", gap)
+			c.Log.Warn("no server runs, and the last shared objects have a gap, as is normal after a crash: a restore ends before the gap", "missing", gap)
 		case c.AcceptLoss:
 			return c.lacks(gap)
 		default: // An earlier copy lacks it too, or checkRemovals would have refused.
-			c.failAtEnd(fmt.Errorf("%s, and has later slots (%w)", gap, ErrRecentGap))
+			c.failAtEnd(fmt.Errorf("%s, and has later shared objects (%w)", gap, ErrRecentGap))
 		}
 	}
 	return nil

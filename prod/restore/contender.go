@@ -153,7 +153,7 @@ func (n *Contender) Ask(ctx context.Context, current format.Membership, enough s
 	var heard []answer
 	heard, n.before, err = ask(ctx, cl, func(a answer) bool { return n.weigh(a) >= enough })
 	if err != nil {
-		return start.NotAsked, "", fmt.Errorf("ask whether stars or auditors still run: %w", err)
+		return start.NotAsked, "", fmt.Errorf("ask whether servers or auditors still run: %w", err)
 	}
 	strongest = start.Nobody
 	for _, a := range heard {
@@ -194,7 +194,7 @@ func (n *Contender) weigh(a answer) start.Others {
 	return start.Serving
 }
 
-var errOpposed = errors.New("restore: nothing was changed: another process has written to the buckets since the question who runs")
+var errOpposed = errors.New("restore: nothing was changed: another process has written to the buckets since this one checked that the cluster is stopped")
 
 // checkUnwritten spares a second question: a process that starts, or reaches its metastore again, takes a term.
 func checkUnwritten(ctx context.Context, c *cluster.Buckets, before writes) error {

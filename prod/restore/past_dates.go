@@ -30,8 +30,8 @@ func (p *Past) judgeDates(ctx context.Context, late []corerestore.LateSlot, unti
 			return err
 		case written == 0:
 		case l.What == "" && l.WrittenTooEarly(written, until, &c.Dials):
-			l.What = fmt.Sprintf("slot %s was written by the time to recover, but a clock that was %v ahead has dated it later: a stream may lack "+
-				"records from that slot on, and a time that is later by as much has them", key, (time.Duration(l.Date-written) * time.Millisecond).Round(time.Second))
+			l.What = fmt.Sprintf("shared object %s was written by the time to recover, but a clock that was %v ahead has dated it later: a stream may lack "+
+				"the records from that object on. To get them, give a time that is later by as much", key, (time.Duration(l.Date-written) * time.Millisecond).Round(time.Second))
 			p.Losses, p.OfSlots = append(p.Losses, l.What), append(p.OfSlots, l.SlotLoss)
 		case l.Earlier != 0:
 			earlier, unanswered := firstWritten(ctx, c.Buckets, l.Class, keys.Slot(l.Star, l.Epoch, l.Earlier))

@@ -53,7 +53,7 @@ func (p *Past) lostEnds(ctx context.Context, h *cluster.Host, from keys.Backup, 
 			return slices.Contains(o.Lost, s) || slices.Contains(o.Retired, s)
 		}), slot)
 		if absent {
-			what := "slot " + slot + " is missing in every store: a stream whose last records it held ends before them"
+			what := "shared object " + slot + " is missing in every store: a stream whose last records it held ends before them"
 			losses = append(losses, corerestore.SlotLoss{Star: star, Class: consts.Class, Epoch: epoch, Slot: head.Cut, What: what})
 		}
 		return err

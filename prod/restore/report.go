@@ -99,7 +99,7 @@ func progressOf(r *corerestore.Report) string {
 		if r.Slow != "" {
 			line += ", because " + r.Slow
 		} else if r.Awaited != "" {
-			line += fmt.Sprintf(", because the old star %q could give stale answers until then: it ran without --take-over", r.Awaited)
+			line += fmt.Sprintf(", because the old server %q could give stale answers until then: it ran without --take-over", r.Awaited)
 		}
 	case corerestore.Loading:
 		if r.TotalRows > 0 {
@@ -221,7 +221,7 @@ func (r *restoreReport) print(out io.Writer, next string) error {
 		lines("dry run", fmt.Sprintf("nothing was changed. A restore would bring back %s", r.Cluster))
 	}
 	if wouldRestore && len(r.Alive) > 0 {
-		lines("from", fmt.Sprintf("%s of the backup of %s, the change log, and slots, which were not read while processes run",
+		lines("from", fmt.Sprintf("%s of the backup of %s, the change log, and shared objects, which were not read while processes run",
 			human.Count(r.Rows, "row"), human.Moment(r.BackupAt)))
 		lines("ends", r.Alive...)
 	}
@@ -231,7 +231,7 @@ func (r *restoreReport) print(out io.Writer, next string) error {
 	if r.Restored || (wouldRestore && len(r.Alive) == 0) {
 		lines("from", fmt.Sprintf("%s of the backup of %s, %s, and %s in %s",
 			human.Count(r.Rows, "row"), human.Moment(r.BackupAt), human.Count(r.Changes, "later change"),
-			human.Count(r.Records, "record"), human.Count(r.Slots, "slot")))
+			human.Count(r.Records, "record"), human.Count(r.Slots, "shared object")))
 	}
 	if r.Restored || wouldRestore {
 		lines("buckets", fmt.Sprintf("standard: %s; express: %s", strings.Join(r.Standard, ", "), strings.Join(r.Express, ", ")))

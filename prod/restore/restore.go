@@ -178,7 +178,7 @@ func (r *Restored) askWhoRuns(ctx context.Context, cl *cluster.Buckets, o *Optio
 	}
 	r.Alive, err = findAlive(ctx, cl, !o.RefuseAlive)
 	if err != nil {
-		return fmt.Errorf("ask whether stars or auditors still run: %w", err)
+		return fmt.Errorf("ask whether servers or auditors still run: %w", err)
 	}
 	if len(r.Alive) > 0 && o.RefuseAlive {
 		return fmt.Errorf("processes of %s are running, such as %s: %w", r.Cluster, strings.Join(r.Alive, ", "), ErrAlive)
@@ -251,7 +251,7 @@ func (r *Restored) configure(ctx context.Context, c *cluster.Config, o *Options)
 	}
 	c.Buckets, c.Dials = r.Buckets, agreedDials(m.Agreement, c.Dials)
 	if home := m.Home(); isLost(string(home)) {
-		if losses = []string{fmt.Sprintf("bucket %s held all settled objects, whose records are lost with it", home)}; !o.AcceptLoss {
+		if losses = []string{fmt.Sprintf("bucket %s held all compacted objects, whose records are lost with it", home)}; !o.AcceptLoss {
 			return nil, errors.New(losses[0] + ": bring it back, or give --accept-loss, which gives it up")
 		}
 	}

@@ -32,7 +32,7 @@ func (r *Restored) checkForServer(c *cluster.Config, o *Options) error {
 		return cluster.CheckHome(m, first)
 	}
 	if successor := r.Buckets[core.Standard][0]; successor != string(first) {
-		return fmt.Errorf("the restore makes bucket %s the home in place of %s: give it as the first --standard-bucket", successor, m.Home())
+		return fmt.Errorf("the restore makes bucket %s the primary bucket in place of %s: give it as the first --standard-bucket", successor, m.Home())
 	}
 	return nil
 }

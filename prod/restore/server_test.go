@@ -27,7 +27,7 @@ func TestAServerNamesTheSuccessorOfALostHomeFirst(t *testing.T) {
 		{"another is first", "a", []string{"c", "b"}, "makes bucket b the home"},
 		{"the successor is first at a second attempt", "b", []string{"b", "c"}, ""},
 		{"the lost home is first at a second attempt", "b", []string{"a", "b", "c"}, "--lost-bucket names a"},
-		{"another is first at a second attempt", "b", []string{"c", "b"}, "keeps its settled objects in bucket b"},
+		{"another is first at a second attempt", "b", []string{"c", "b"}, "keeps its compacted objects in bucket b"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			config := cluster.Config{Dials: cluster.Brisk()}

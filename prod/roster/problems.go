@@ -78,7 +78,7 @@ func (r *Roster) Metrics() []prometheus.Collector {
 	}
 	return []prometheus.Collector{
 		gauge("nova_led_streams", "Streams that this process leads, and that were used in the last five to ten minutes", func(m Process) int { return m.Leads }),
-		gauge("nova_standing_aside", "1 while this process leaves its streams and duties to others, because it cannot reach a bucket or a peer", func(m Process) int { return min(len(m.Aside), 1) }),
+		gauge("nova_standing_aside", "1 while this process leaves its streams and background jobs to others, because it cannot reach a bucket or a peer", func(m Process) int { return min(len(m.Aside), 1) }),
 		gauge("nova_requests_failing", "1 while requests of clients fail often enough for nova status to report it", func(m Process) int { return min(len(m.Failures), 1) }),
 		counter("nova_forwarded_requests_total", "Requests that this process has sent on to the leader of their stream", r.outcomes.forwarded.Load),
 		counter("nova_moved_streams_total", "Streams that this process has given to servers that led fewer", r.outcomes.moved.Load),

@@ -38,7 +38,7 @@ var codeMeanings = map[Code]string{
 	CodeExists:               "The name is taken.",
 	CodeBasinDeletionPending: "The basin is being deleted.",
 	CodeTransactionConflict:  "S2 defines this code. Nova does not send it.",
-	CodeRateLimited:          "Overload, a nearly full metastore or disk, or a tenant's limit. The request had no effect, beyond the batches and lines that it acknowledges.",
+	CodeRateLimited:          "The server is overloaded, its metastore or disk is nearly full, or a tenant has reached a limit. The request had no effect, except for any batches and lines that the answer acknowledges.",
 	CodeNotImplemented: "Nova lacks S2's metrics and ~aegis-256~. ~stream_cipher~ needs format 3. " +
 		"~delete_on_empty~ and a change of storage class need format 2.",
 	CodeHotServer:      "This server cannot take the request now. The request had no effect.",

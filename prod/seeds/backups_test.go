@@ -230,7 +230,7 @@ func (s *clusterSeed) restore(logIsLost bool) {
 	s.setObject(core.Obj{Store: "a", Key: keys.Question(cluster.WallClock() - 3_600_000)}, "a restore that was killed")
 	causes := thatApply(map[string]bool{
 		"in use": state == "current" || state != "empty" && !replaces, "are running": alive && (o.RefuseAlive || replaces),
-		gate.ErrForked.Error(): forked, "quota": s.config.EtcdQuota == 1, "held all settled": slices.Contains(o.Lost, "a") && !o.AcceptLoss,
+		gate.ErrForked.Error(): forked, "quota": s.config.EtcdQuota == 1, "held all compacted": slices.Contains(o.Lost, "a") && !o.AcceptLoss,
 		"a restore would fail": logIsLost && replaces, "has written to the buckets": opposed,
 		"server's first standard bucket": o.Serves && slices.Contains(o.Lost, core.Store(s.config.Buckets[core.Standard][0])),
 	})

@@ -86,7 +86,7 @@ func (s *clusterSeed) misconfigure() {
 	case "stranger":
 		c.Buckets[core.Express], byOpen = []string{"y"}, "is none of"
 	case "shards":
-		c.Dials.Shards, byOpen, byInit, byRestore = 2, "have agreed", "never changes", "never changes"
+		c.Dials.Shards, byOpen, byInit, byRestore = 2, "have agreed", "which cannot change", "which cannot change"
 	case "name":
 		o.Name, byInit = "other", "and not of"
 	case "new name":
@@ -115,7 +115,7 @@ func (s *clusterSeed) misconfigure() {
 	case "fewer buckets":
 		c.Buckets[core.Express], byOpen = []string{"a"}, "also has the bucket x"
 	case "home":
-		c.Buckets[core.Standard], byOpen, byInit, byRestore = []string{"x", "a"}, "give the home", "give the home", "give the home"
+		c.Buckets[core.Standard], byOpen, byInit, byRestore = []string{"x", "a"}, "give the primary bucket", "give the primary bucket", "give the primary bucket"
 	}
 	s.once(func(ctx context.Context) error {
 		if byOpen != "" {
@@ -146,7 +146,7 @@ func (s *clusterSeed) openWrongly(ctx context.Context, config cluster.Config, ca
 	switch cause {
 	case "also has the bucket x":
 		refusals = append(refusals, errorOf(admin.Verify(ctx, c, verify.Options{})), admin.Scrub(ctx, c, admin.ScrubOptions{}, &admin.Scrubbed{}))
-	case "give the home":
+	case "give the primary bucket":
 		refusals = append(refusals, errorOf(star.NewSession(c, nil)), errorOf(auditor.Start(c, auditor.Config{ID: "a"})),
 			errorOf(admin.Reclaim(ctx, c, admin.ReclaimOptions{})), errorOf(admin.RepairBuckets(ctx, c, admin.RepairOptions{})))
 		fallthrough
@@ -165,7 +165,7 @@ func (s *clusterSeed) changeWindow() {
 	c, old := s.config, s.config.Dials.ReadGrace
 	c.Dials.ReadGrace, c.KeepsWindow = oneOf[core.Ms](s, "window", 4000, 5000, 6000), s.oneIn(4, "keeps the window")
 	if !c.KeepsWindow && c.Dials.ReadGrace != old {
-		s.openWrongly(s.Context(), c, "have agreed on a read grace")
+		s.openWrongly(s.Context(), c, "have agreed on an undo window")
 	}
 	running := oneOf(s, "running", "", "", keys.Star("s"), keys.Auditor("a"))
 	defer s.withRow(keys.Pause(keys.GC), "x")() // A pause is no process.
@@ -177,7 +177,7 @@ func (s *clusterSeed) changeWindow() {
 	s.change(50, func(ctx context.Context) error {
 		_, err := cluster.Init(ctx, c, cluster.InitOptions{})
 		if running != "" && !c.KeepsWindow && c.Dials.ReadGrace != old {
-			return s.refusal(err, "stop its stars")
+			return s.refusal(err, "stop its servers")
 		}
 		return err
 	})

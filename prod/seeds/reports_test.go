@@ -299,7 +299,7 @@ func (s *clusterSeed) deleteInOutage() {
 		if down == o.Store {
 			bringBack()
 		}
-		return s.refusal(s.deleteAsAuditor(ctx, c, o), "not been reached", "slots stay")
+		return s.refusal(s.deleteAsAuditor(ctx, c, o), "not been reached", "shared objects are kept")
 	}))
 }
 

@@ -96,7 +96,7 @@ func (p *Process) supervise(ctx context.Context) {
 // standAside ends or starts the parts. Without a reason, all of them run.
 func (p *Process) standAside(ctx context.Context, view *roster.View, reason string) error {
 	if reason != "" && reason != view.Self.Aside {
-		p.Log.Error("this process steps aside: others take its streams and duties", "because", reason)
+		p.Log.Error("this process steps aside: others take its streams and background jobs", "because", reason)
 		p.roster.Announce(ctx, func(m *roster.Process) { m.Aside = reason })
 	}
 	if reason != "" && len(p.Stars) > 0 {
@@ -159,7 +159,7 @@ func (p *Process) startStars() error {
 		p.serving[cfg.Class].Store(star)
 		go func() {
 			if <-star.Done(); star.Err() != nil || p.serving[cfg.Class].Load() == star {
-				p.Fail(errors.Join(fmt.Errorf("star %s has ended", cfg.ID), star.Err()))
+				p.Fail(errors.Join(fmt.Errorf("server %s has ended", cfg.ID), star.Err()))
 			}
 		}()
 	}

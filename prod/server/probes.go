@@ -34,7 +34,7 @@ func (s *Shutdown) Ready(ctx context.Context, c *cluster.Cluster) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("the metastore has not answered for %v", readyWithin))
 	defer cancel()
 	for _, star := range s.Stars {
-		if err := checkRegistered(ctx, c, "star "+star.Name(), star.Done(), keys.Star(star.Name()), star.Process()); err != nil {
+		if err := checkRegistered(ctx, c, "server "+star.Name(), star.Done(), keys.Star(star.Name()), star.Process()); err != nil {
 			return err
 		}
 	}
@@ -89,7 +89,7 @@ func checkRegistered(ctx context.Context, c *cluster.Cluster, what string, done 
 func (s *Shutdown) Probes(mux *http.ServeMux, c *cluster.Cluster) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
 		if star := r.URL.Query().Get("star"); star != "" && !c.Peers.IsOwn(star) { // Another star checks its route.
-			http.Error(w, "that star does not run here", http.StatusMisdirectedRequest)
+			http.Error(w, "that server does not run here", http.StatusMisdirectedRequest)
 			return
 		}
 		_, _ = w.Write([]byte("ok\n"))

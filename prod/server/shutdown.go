@@ -67,7 +67,7 @@ func (s *Shutdown) Stop() error {
 	var failed error
 	for _, p := range []phase{
 		{"clients are served", 4 * time.Second, s.endClients},
-		{"stars absorb what they took in, and hand their streams back", 15 * time.Second, s.endStars},
+		{"the server indexes its last appends, and releases its streams", 15 * time.Second, s.endStars},
 		{"auditors and sessions give their leases back", 2 * time.Second, s.endLeases},
 	} {
 		ctx, cancel := context.WithTimeout(context.Background(), p.within)

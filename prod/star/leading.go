@@ -148,7 +148,7 @@ func (s *Star) open(ctx context.Context, r serve.Request) (next uint64, err erro
 		err = records.ReasonError(a.Reason)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("open stream %d on star %s: %w", r.Stream, s.id, err)
+		return 0, fmt.Errorf("open stream %d on server %s: %w", r.Stream, s.id, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -30,7 +30,7 @@ func (s *Star) keepRegistered(every time.Duration) {
 		holder, err := format.DecodeStar(r.Val)
 		taken := r.Outcome == core.OK && err == nil && holder.Process != s.Process()
 		if taken && !told {
-			s.log.Warn("another process has this star's name: this one waits until the other's lease has run out", "advice", remedy.NameStars, "star", s.id, "holder", holder.Process)
+			s.log.Warn("another process has this server's name: this one waits until the other's lease has run out", "advice", remedy.NameStars, "star", s.id, "holder", holder.Process)
 		}
 		told = taken
 	}

@@ -76,9 +76,9 @@ func (r *replication) keep() {
 		have, configured := r.count(chain)
 		if short != (have < configured) {
 			if short = !short; short {
-				r.star.log.Warn("the star's chain has fewer replicas than configured", "stores", chain.stores, "configured", configured)
+				r.star.log.Warn("the server writes fewer replicas than configured", "stores", chain.stores, "configured", configured)
 			} else {
-				r.star.log.Info("the star's chain has all its replicas again", "stores", chain.stores)
+				r.star.log.Info("the server writes all its replicas again", "stores", chain.stores)
 			}
 		}
 		if answering := r.c.InUse(chain.stores); short {

@@ -62,19 +62,19 @@ type Star struct {
 }
 
 // errStarGone is the cause when a star's machine ended.
-var errStarGone = errors.New("the star has ended")
+var errStarGone = errors.New("the server has ended")
 
 // Start starts a star. It runs until Close or Kill, or its machine ends; Done
 // says so.
 func Start(c *cluster.Cluster, cfg Config) (*Star, error) {
 	if err := keys.CheckStar(cfg.ID); err != nil {
-		return nil, fmt.Errorf("start a star: %w", err)
+		return nil, fmt.Errorf("start a server: %w", err)
 	}
 	if err := c.CheckHome(); err != nil {
-		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
+		return nil, fmt.Errorf("start server %s: %w", cfg.ID, err)
 	}
 	if err := cluster.CheckReplicas(&c.Dials, cfg.Class, len(c.Stores.ByClass[cfg.Class])); err != nil {
-		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
+		return nil, fmt.Errorf("start server %s: %w", cfg.ID, err)
 	}
 	log := c.Log.With("star", cfg.ID)
 	s := &Star{id: cfg.ID, log: log, done: make(chan struct{}), waiting: map[uint64]chan serve.Answer{}, c: c}
@@ -93,11 +93,11 @@ func Start(c *cluster.Cluster, cfg Config) (*Star, error) {
 	var err error
 	s.host, err = c.StarHost(cfg.ID, Lease(c), s.batch.Blobs(), cfg.Counters, log)
 	if err != nil {
-		return nil, fmt.Errorf("start star %s: %w", cfg.ID, err)
+		return nil, fmt.Errorf("start server %s: %w", cfg.ID, err)
 	}
 	s.host.Env.Dials.KeptStreams = int(int64(c.Dials.KeptStreams) * c.Memory.Process / cluster.ProcessMemory)
 	s.queue, s.tails = s.host.Driver.QueueNamed(serve.Queue), tails.NewGatherer()
-	c.Running.Add(s.ctx, "star "+cfg.ID)
+	c.Running.Add(s.ctx, "server "+cfg.ID)
 	if backup.IsReplaceable(cfg.ID) {
 		c.Gate.ShortenLease()
 	}
@@ -154,7 +154,7 @@ func (s *Star) deliver(ctx context.Context) {
 		}
 		a, err := serve.DecodeAnswer(v)
 		if err != nil {
-			s.log.Error("the star's machine gave an answer that does not decode: this is a bug", "err", err)
+			s.log.Error("the server's state machine gave an answer that does not decode: this is a bug", "err", err)
 			continue
 		}
 		s.mu.Lock()
@@ -188,7 +188,7 @@ func (s *Star) giveRequest(ctx context.Context, r serve.Request) (answer func() 
 	r.ID, to = s.expectAnswer()
 	if err := s.queue.Push(ctx, r.Encode()); err != nil {
 		s.forgetRequest(r.ID)
-		return nil, fmt.Errorf("ask star %s: %w: %w", s.id, records.ErrUndecided, err)
+		return nil, fmt.Errorf("ask server %s: %w: %w", s.id, records.ErrUndecided, err)
 	}
 	return func() (serve.Answer, error) {
 		defer s.forgetRequest(r.ID)
@@ -216,14 +216,14 @@ func (s *Star) awaitAnswer(ctx context.Context, to <-chan serve.Answer) (serve.A
 	case a := <-to:
 		return a, nil
 	case <-ctx.Done():
-		return serve.Answer{}, fmt.Errorf("await star %s's answer: %w: %w", s.id, records.ErrUndecided, context.Cause(ctx))
+		return serve.Answer{}, fmt.Errorf("await server %s's answer: %w: %w", s.id, records.ErrUndecided, context.Cause(ctx))
 	case <-s.ctx.Done():
 		select {
 		case a := <-to: // it came with the star's end
 			return a, nil
 		default:
 		}
-		return serve.Answer{}, fmt.Errorf("await star %s's answer: %w: %w", s.id, records.ErrUndecided, context.Cause(s.ctx))
+		return serve.Answer{}, fmt.Errorf("await server %s's answer: %w: %w", s.id, records.ErrUndecided, context.Cause(s.ctx))
 	}
 }
 
@@ -297,7 +297,7 @@ func (s *Star) Tail(ctx context.Context, stream uint64) (serve.Tail, error) {
 		err = records.ReasonError(a.Reason)
 	}
 	if err != nil {
-		return serve.Tail{}, fmt.Errorf("ask star %s where stream %d ends: %w", s.id, stream, err)
+		return serve.Tail{}, fmt.Errorf("ask server %s where stream %d ends: %w", s.id, stream, err)
 	}
 	return a.Tail, nil
 }
@@ -343,16 +343,16 @@ func (s *Star) Close(ctx context.Context) error {
 	}
 	if err != nil {
 		s.Kill()
-		return fmt.Errorf("close star %s: %w", s.id, err)
+		return fmt.Errorf("stop server %s: %w", s.id, err)
 	}
 	select {
 	case <-s.done:
 	case <-ctx.Done():
 		s.Kill()
-		return fmt.Errorf("close star %s: %w", s.id, context.Cause(ctx))
+		return fmt.Errorf("stop server %s: %w", s.id, context.Cause(ctx))
 	}
 	if err := s.host.ReleaseLeases(ctx); err != nil {
-		return errors.Join(s.Err(), fmt.Errorf("close star %s: %w", s.id, err))
+		return errors.Join(s.Err(), fmt.Errorf("stop server %s: %w", s.id, err))
 	}
 	return s.Err()
 }
@@ -368,7 +368,7 @@ func (s *Star) refuseRequests(ctx context.Context) {
 	}
 }
 
-var errKilled = errors.New("the star was killed")
+var errKilled = errors.New("the server was killed")
 
 // Kill drops the star as a crash would: nothing is absorbed, handed back or
 // released. Only a lease in an embedded metastore ends, as it would at the start after a crash.

@@ -151,7 +151,7 @@ func (o *Overview) tellFloor(ctx context.Context, e *Explanation, key string, du
 	if due <= cluster.WallClock() {
 		e.is("garbage: it waits for a backup of the metastore")
 	}
-	e.tell(0, "the object is deleted only once all backups of the undo window know that it is dead, which is not so yet: see %s",
+	e.tell(0, "Nova keeps an object while a backup of the undo window could need it, and one still could: see %s",
 		o.Spell.Command("nova backup ls"))
 }
 
@@ -172,7 +172,7 @@ func (o *Overview) tellSweep(ctx context.Context, e *Explanation, k *keys.Settle
 		e.watched("marker", r.Key, restored.At, 0)
 		if i < corerestore.Held(rows) {
 			e.is("left over from before a restore: it may hold lost records, and stays until you delete it")
-			e.tell(0, "%s has it deleted if other settled objects have all its records", o.Spell.Command("nova reclaim"))
+			e.tell(0, "%s has it deleted if other compacted objects have all its records", o.Spell.Command("nova reclaim"))
 			return true, nil
 		}
 		_, all, err := o.backups(ctx)

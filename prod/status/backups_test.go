@@ -58,7 +58,7 @@ func testWhyASettledObjectAndItsMarkerWaitForABackup(t *testing.T) {
 		for _, what := range []string{object, marker} {
 			e, err := o.Why(b.ctx, what)
 			b.must(err)
-			if waits := strings.Contains(text(&e), "only once all backups"); waits != (backups < backup.Retained) {
+			if waits := strings.Contains(text(&e), "while a backup of the undo window could need it"); waits != (backups < backup.Retained) {
 				t.Errorf("after %d backups:\n%s", backups, text(&e))
 			}
 		}
@@ -78,7 +78,7 @@ func testWhyAnObjectIsLeftOverFromBeforeARestore(t *testing.T) {
 	for want, restored := range map[string]format.Restored{
 		"left over from before a restore: it goes": {Generation: 1, Rev: 8},
 		"stays until you delete it":                {Generation: 1, Rev: 8, Lossy: true},
-		"nothing watches it":                       {Generation: 1, Rev: 9}, // The backup has its intent.
+		"no index entry and no task names it":      {Generation: 1, Rev: 9}, // The backup has its intent.
 	} {
 		restored.At = cluster.WallClock()
 		b.put(core.Put(keys.Restored(2), restored.Encode()))

@@ -54,16 +54,16 @@ func testConsole(t *testing.T) {
 	c, before := console(t, b.config), b.newest()
 	for _, want := range []struct{ part, has string }{
 		{"status", "<h1><i></i>Look here</h1>"},
-		{"status", "no auditor runs: nothing is rewritten"},
-		{"status", "1 marker failed for good"},
+		{"status", "no auditor runs: nothing is compacted"},
+		{"status", "1 task failed for good"},
 		{"status", "gc paused by "},
 		{"status", "<td>backups</td><td>the newest began "},
-		{"status", "<td>nova-standard<small>answers, and is the cluster's</small></td>"},
-		{"status", "live, in slots, to be rewritten"},
+		{"status", "<td>nova-standard<small>answers, and belongs to this cluster</small></td>"},
+		{"status", "live, in shared objects, to be compacted"},
 		{"streams", `<td class="n">2</td>`},
 		{"streams?begin=b/%3Cs", "alert("},
 		{"streams?begin=b/x", "No stream begins with b/x."},
-		{"why?what=" + url.QueryEscape("b/"+evil), "no star leads it now"},
+		{"why?what=" + url.QueryEscape("b/"+evil), "no server has it open now"},
 		{"why?what=" + url.QueryEscape("b/"+evil+"@1"), `title="chain/s1/0000000000000001/0000000000000001">chain/s1/1/1</a>`},
 		{"why?what=" + url.QueryEscape(evil), "there is nothing of this name"},
 	} {
@@ -86,7 +86,7 @@ func testConsoleDrawsALife(t *testing.T) {
 	b := newBench(t)
 	b.append("n", "one")
 	o := b.open()
-	e := b.why(o, "b/n@0", "in use: its records wait for their rewrite")
+	e := b.why(o, "b/n@0", "in use: its records wait for compaction")
 	if !e.Life.Known() || e.Life.Lives[0].To < e.Life.Lives[0].From || e.Life.Object != found(t, &e, "chain/") {
 		t.Fatalf("its slot lives %+v", e.Life)
 	}

@@ -11,7 +11,6 @@ import (
 
 	"nova/core"
 	"nova/internal/human"
-	"nova/prod/admin"
 	"nova/prod/cluster"
 	"nova/prod/meta"
 )
@@ -21,18 +20,21 @@ func nowMs() core.Ms { return cluster.WallClock() }
 // statusView is a status as the page shows it.
 type statusView struct {
 	*Status
-	Pauses  []string
-	Backups string
-	Copy    string
-	Scrub   string
-	Charts  []chart
-	Clients []chart
-	Usage   []usageLine
-	Stars   []admin.Node // without those of which nothing is left
+	Single   bool
+	Pauses   []string
+	Backups  string
+	Copy     string
+	Scrub    string
+	Charts   []chart
+	Clients  []chart
+	Usage    []usageLine
+	Duties   []Duty
+	Servers  []usageLine
+	Auditors []usageLine
 }
 
 func viewOf(s *Status, points []point) statusView {
-	v := statusView{Status: s, Backups: s.metastoreBackupLine(), Copy: s.copyLine(), Pauses: pausesOf(s.Pauses), Usage: s.Usage.lines(s.metastoreName()), Charts: []chart{
+	v := statusView{Status: s, Backups: s.metastoreBackupLine(), Copy: s.copyLine(), Pauses: pausesOf(s.Pauses), Usage: s.usageLines(), Charts: []chart{
 		chartOf("Garbage, waiting to be deleted", points, s.At, func(p *point) float64 { return p.garbage }, func(v float64) string { return Bytes(v).String() }),
 		chartOf("Oldest work that is due", points, s.At, func(p *point) float64 { return p.lag }, func(v float64) string { return human.Rounded(v).String() }),
 		chartOf(s.metastoreName()+" in use", points, s.At, func(p *point) float64 { return p.etcd }, func(v float64) string { return Bytes(v).String() }),
@@ -43,35 +45,29 @@ func viewOf(s *Status, points []point) statusView {
 	}
 	v.Scrub = s.scrubLine()
 	v.Clients = clientCharts(points, s.At)
-	for i := range s.Stars {
-		if isWorthALine(&s.Stars[i]) {
-			v.Stars = append(v.Stars, s.Stars[i])
-		}
-	}
+	v.Single, v.Duties, v.Servers, v.Auditors = s.single, s.shownDuties(), s.serverLines(), s.auditorLines()
 	return v
 }
 
 // words are what the page's parts say things with: the words of the commands.
 var words = template.FuncMap{
-	"ago":     func(at core.Ms, now human.Moment) string { return ago(at, core.Ms(now)) },
-	"auditor": func(a Auditor) string { return "holds " + shards(a.Shards) + " of every duty" },
-	"bytes":   func(n int64) string { return Bytes(n).String() },
-	"clock":   func(at core.Ms) string { return time.UnixMilli(int64(at)).UTC().Format("15:04:05") + " UTC" },
-	"goes":    func(g Garbage, now core.Ms) string { return goes(&g, now) },
-	"json":    func(v any) (string, error) { b, err := json.Marshal(v); return string(b), err },
-	"linked":  linked,
-	"member":  func(s *Status, m meta.Member) string { return s.memberLine(&m) },
-	"meta":    (*Status).metastoreName,
-	"moment":  func(at core.Ms) string { return human.Moment(at).String() },
-	"short":   short,
-	"span":    func(n core.Ms) string { return human.Rounded(n).String() },
-	"star":    func(n admin.Node) string { return strings.TrimPrefix(starLine(&n, nil), n.Name+"  ") },
-	"when":    When,
-	"number":  number,
-	"limits":  limitLines,
-	"by":      refusedBy,
-	"count":   func(n int64) string { return number(uint64(n)) },
-	"class":   func(v any) string { return strings.ReplaceAll(fmt.Sprint(v), " ", "-") },
+	"ago":    func(at core.Ms, now human.Moment) string { return ago(at, core.Ms(now)) },
+	"bytes":  func(n int64) string { return Bytes(n).String() },
+	"clock":  func(at core.Ms) string { return time.UnixMilli(int64(at)).UTC().Format("15:04:05") + " UTC" },
+	"goes":   func(g Garbage, now core.Ms) string { return goes(&g, now) },
+	"json":   func(v any) (string, error) { b, err := json.Marshal(v); return string(b), err },
+	"linked": linked,
+	"member": func(s *Status, m meta.Member) string { return s.memberLine(&m) },
+	"meta":   (*Status).metastoreName,
+	"moment": func(at core.Ms) string { return human.Moment(at).String() },
+	"short":  short,
+	"span":   func(n core.Ms) string { return human.Rounded(n).String() },
+	"when":   When,
+	"number": number,
+	"limits": limitLines,
+	"by":     refusedBy,
+	"count":  func(n int64) string { return number(uint64(n)) },
+	"class":  func(v any) string { return strings.ReplaceAll(fmt.Sprint(v), " ", "-") },
 }
 
 // number writes a number with a blank between thousands.

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -41,15 +42,18 @@ func (u *Usage) price(given *Prices) {
 	}
 }
 
+// purposeWords are the words for people, for those purposes whose names in JSON are the specification's.
+var purposeWords = map[store.Purpose]string{store.ForSlots: "shared objects", store.ForRewrites: "compaction"}
+
 func (u *Usage) purposesLine() string {
 	var parts []string
 	for purpose := range store.Purposes {
-		parts = append(parts, fmt.Sprintf("%s $%.2f", purpose, u.CostOf[purpose.String()]))
+		parts = append(parts, fmt.Sprintf("%s $%.2f", cmp.Or(purposeWords[purpose], purpose.String()), u.CostOf[purpose.String()]))
 	}
 	line := strings.Join(parts, ", ")
 	const manySlots = 10 // a second
 	if u.bill[store.ForSlots].Puts >= manySlots {
-		line += ". A lower --slot-puts-per-second gives fewer slots, and slower appends"
+		line += ". A lower --slot-puts-per-second gives fewer shared objects, and slower appends"
 	}
 	return line
 }

@@ -11,8 +11,8 @@ import (
 
 func TestADirectoryHasNoCostEvenBeforeItsFirstReport(t *testing.T) {
 	u := usageOf(nil, nil, 0)
-	u.unbilled = true
-	for _, line := range u.lines(etcdName) {
+	u.unbilled, u.Revisions = true, 1
+	for _, line := range (&Status{Usage: u}).usageLines() {
 		if strings.HasPrefix(line.Name, "S3") {
 			t.Error(line)
 		}
@@ -41,7 +41,7 @@ func TestTheMonthlyCostOfRequests(t *testing.T) {
 		u := usageOf(nil, reports, 0)
 		u.Revisions = 1
 		u.price(c.prices)
-		lines := u.lines(etcdName)
+		lines := (&Status{Usage: u}).usageLines()
 		if last := lines[len(lines)-1]; last.Name != "S3 cost" || !strings.HasPrefix(last.Text, c.want) {
 			t.Errorf("%s: %v, want %s", c.name, last, c.want)
 		}
@@ -73,12 +73,12 @@ func TestTheCostIsAveragedWhereAProcessKnowsItsPast(t *testing.T) {
 
 func TestTheStatusNamesTheSettingAgainstTheCommonestCause(t *testing.T) {
 	type rounds = map[plan.Cause]int64
-	const rest = ", 1000000 objects; 7 rows wait"
+	const rest = ", 1000000 objects written; 7 uncompacted appends wait"
 	for want, counted := range map[string]rounds{
-		"0 rounds in 24 hours" + rest:             nil,
-		"2 rounds in 24 hours (restart 2)" + rest: {plan.CauseRestart: 2},
-		"42 rounds in 24 hours (deletion 39, staging 3)" + rest + ". For fewer rounds, raise --erasure-delay": {plan.CauseStaging: 3, plan.CauseDeletion: 39},
-		"51 rounds in 24 hours (slots 48, staging 3)" + rest + ". For fewer rounds, raise --staging-mib":      {plan.CauseStaging: 3, plan.CauseSlots: 48},
+		"0 full compactions in 24 hours" + rest:                       nil,
+		"2 full compactions in 24 hours (by cause: restart 2)" + rest: {plan.CauseRestart: 2},
+		"42 full compactions in 24 hours (by cause: deletion 39, staging 3)" + rest + ". For fewer full compactions, raise --erasure-delay": {plan.CauseStaging: 3, plan.CauseDeletion: 39},
+		"51 full compactions in 24 hours (by cause: slots 48, staging 3)" + rest + ". For fewer full compactions, raise --staging-mib":      {plan.CauseStaging: 3, plan.CauseSlots: 48},
 	} {
 		u := Usage{Rows: []RowUsage{{Kind: "spans", Rows: 7}}}
 		u.price(nil)

@@ -38,7 +38,7 @@ func (d *Damage) problems(spell remedy.Speller) (reasons []string) {
 	}
 	if d.Copies > 0 {
 		reasons = append(reasons, fmt.Sprintf("a copy of %s is missing or damaged: %s says where",
-			count(d.Copies, "slot or backup object", "slots or backup objects"), spell.Command("nova lost ls --copies")))
+			count(d.Copies, "shared object or backup object", "shared objects or backup objects"), spell.Command("nova lost ls --copies")))
 	}
 	return reasons
 }
@@ -74,7 +74,7 @@ func (s *Status) violationProblems() []string {
 		text += fmt.Sprintf(", such as %v", v.First[0])
 	}
 	if v.Unwatched > 0 {
-		text += ". " + s.spell.Command("nova reclaim") + " removes objects that nothing watches"
+		text += ". " + s.spell.Command("nova reclaim") + " removes the objects that nothing would ever delete"
 	}
 	return []string{text + ". " + s.spell.Command("nova verify --quick --report") + " checks again"}
 }

@@ -34,7 +34,7 @@ func (d *Deletions) Print(to io.Writer, all bool) error {
 		streams[false] += len(e.Streams) - len(e.ByClient)
 	}
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "DUTY\tOBJECTS\tLAST\tWHY")
+	_, _ = fmt.Fprintln(w, "JOB\tOBJECTS\tLAST\tWHY")
 	for q := range keys.Queue(keys.Queues) {
 		if objects[q] > 0 {
 			_, _ = fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", q, objects[q], human.Moment(last[q]), reasonOf(q.String()))

@@ -50,13 +50,13 @@ type Duty struct {
 // abouts says what each duty does.
 var abouts = [keys.Queues]string{
 	keys.Teardown:  "removes the rows of deleted streams",
-	keys.Settle:    "ends the chains of stars that are gone",
+	keys.Settle:    "indexes what a stopped or crashed server has left",
 	keys.Retention: "drops records that are too old",
-	keys.Reap:      "deletes objects that no stream names",
-	keys.TrimCheck: "deletes slots whose records were rewritten",
-	keys.Denorm:    "rewrites slots into objects of one stream each",
-	keys.GC:        "moves what is alive out of objects that are mostly dead, or partly trimmed",
-	keys.Orphan:    "deletes what was written and never came into use",
+	keys.Reap:      "deletes compacted objects that no stream needs",
+	keys.TrimCheck: "deletes shared objects whose records were compacted",
+	keys.Denorm:    "compacts shared objects into objects of one stream each",
+	keys.GC:        "compacts objects that are mostly dead, or partly trimmed",
+	keys.Orphan:    "deletes objects that were written and never came into use",
 }
 
 // duty reads what is due in a queue.
@@ -110,12 +110,12 @@ func (d *Duty) follow(now core.Ms, works []auditlog.Work, auditors []Auditor, pa
 	case len(auditors) == 0:
 		d.State, d.Why = Still, "no auditor runs"
 	case d.Oldest > long && now-d.LastDone > long:
-		d.State, d.Why = Still, fmt.Sprintf("%s due, the oldest since %s, and nothing was done for %s: do the auditors' logs say why?",
-			human.Count(d.Due, "marker"), human.Rounded(d.Oldest), human.Rounded(min(now-d.LastDone, d.Oldest)))
+		d.State, d.Why = Still, fmt.Sprintf("%s due, the oldest for %s, and nothing was done for %s: look for the cause in the auditors' logs",
+			human.Count(d.Due, "task"), human.Rounded(d.Oldest), human.Rounded(min(now-d.LastDone, d.Oldest)))
 	case d.Grown > 0:
 		d.State = Behind
 		d.Why = fmt.Sprintf("its backlog has grown by %s in %s, and will not clear at this load: add auditors or processors, or see docs/alerts/NovaBacklogGrowing.md",
-			human.Count(d.Grown, "marker"), human.Rounded(grownFor))
+			human.Count(d.Grown, "task"), human.Rounded(grownFor))
 	default:
 		d.State = AtWork
 	}

@@ -37,14 +37,14 @@ func TestAGrowingBacklogIsNotPromisedToClear(t *testing.T) {
 			t.Errorf("%s: %s %q\n%s", c.growth, s.Verdict, s.Reasons, &table)
 		}
 		if c.behind {
-			reasonWith(t, &s, "retention falls behind: its backlog has grown by 900 markers")
+			reasonWith(t, &s, "the background job retention falls behind: its backlog has grown by 900 tasks")
 		}
 	}
 }
 
 func TestABacklogWithoutTimesHasNoOldestMarker(t *testing.T) {
 	s := Status{Duties: []Duty{{Name: "retention", Due: 2}}}
-	if got := s.behind(); got != "2 markers are past due." {
+	if got := s.behind(); got != "2 tasks are past due." {
 		t.Error(got)
 	}
 }

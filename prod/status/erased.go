@@ -83,8 +83,8 @@ func ExplainErasure(answer s2.Erasure, spell remedy.Speller) Explanation {
 		e.tell(0, "the erasure time does not advance: %s", holdText(hold, spell))
 	}
 	if len(answer.HeldBy) == 0 {
-		e.tell(0, "ask again later: the erasure time passes a deletion once all slots and objects of that time are deleted. "+
-			"Parked work or a leaked object can hold that up, which %s reports", spell.Command("nova status"))
+		e.tell(0, "ask again later: the erasure time passes a deletion once all shared and compacted objects of that time are deleted. "+
+			"A parked task or a leaked object can hold that up, which %s reports", spell.Command("nova status"))
 	}
 	return e
 }

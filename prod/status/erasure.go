@@ -152,7 +152,7 @@ func (o *Overview) tellRemains(ctx context.Context, e *Explanation, dead deadRec
 		versions = ", and then " + versions
 	}
 	last.Stalled, last.Delays = last.Stalled || len(all.Stalls) > 0, slices.Concat(last.Delays, all.Stalls)
-	e.tell(last.At, "the last slot or object that may have those bytes is deleted")
+	e.tell(last.At, "the last object that may have those bytes is deleted")
 	o.tellDelays(e, all, last)
 	return "bytes may remain " + last.Until() + versions, nil
 }
@@ -176,12 +176,12 @@ func (o *Overview) remainsInObjects(ctx context.Context, f *forecast, isIn func(
 		}
 		at, _ := o.ripe(&due, r)
 		if notParked == nil {
-			all.Stalls = append(all.Stalls, "the duty "+due.Queue.String()+" has failed at one of its objects: see "+
+			all.Stalls = append(all.Stalls, "the background job "+due.Queue.String()+" has failed at one of its objects: see "+
 				o.Spell.Command("nova status"))
 			all.Stalls = slices.Compact(all.Stalls)
 		}
 		if due.Queue == keys.Orphan {
-			f.delay("an auditor was rewriting those records, and its new object waits for the duty orphan")
+			f.delay("an auditor was compacting those records, and its new object waits for the background job orphan")
 		}
 		switch m, _ := format.DecodeReapMarker(r.Val); {
 		case due.Queue == keys.GC:

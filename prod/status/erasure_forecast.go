@@ -48,7 +48,7 @@ func (f *forecast) addDelays(lines []string) {
 }
 
 func (f *forecast) overdue(duty keys.Queue) {
-	f.delay("the duty %s has not finished work that is due, so the time moves until it has", duty)
+	f.delay("the background job %s has overdue work, so this time moves later until that work is done", duty)
 }
 
 // note adds an estimate, and returns its time.

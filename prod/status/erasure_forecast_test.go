@@ -86,7 +86,7 @@ func TestTheErasureOfATrimmedRecordNamesItsDelay(t *testing.T) {
 				}
 			}
 			b.put(plan.ArmTrim(&o.Dials, stream, cluster.WallClock()-4*o.Dials.TrimBucket))
-			says("the duty retention has not finished work that is due")
+			says("the background job retention has overdue work")
 			_, err := auditor.PauseDuties(b.ctx, b.cluster.Metadata, 3*time.Hour, "a test", duty)
 			b.must(err)
 			says("deletion is paused until")
@@ -154,7 +154,7 @@ func (c erasureCase) run(t *testing.T, ageCap core.Ms) {
 		}
 		var until core.Ms
 		for _, f := range e.Facts {
-			if strings.HasPrefix(f.Text, "the last slot or object") {
+			if strings.HasPrefix(f.Text, "the last object") {
 				until = f.At
 			}
 		}
@@ -168,7 +168,7 @@ func (c erasureCase) run(t *testing.T, ageCap core.Ms) {
 		} else if time.Duration(now-lastSeen)*time.Millisecond > c.within {
 			fail("the bytes have been gone since %s", human.Moment(lastSeen))
 		}
-		namesDelay := strings.Contains(said, "deletion is paused") || strings.Contains(previous, "has not finished work that is due")
+		namesDelay := strings.Contains(said, "deletion is paused") || strings.Contains(previous, "has overdue work")
 		if mayMove := c.pauses && namesDelay; promised != 0 && until > promised && !mayMove {
 			fail("the time has moved by %d ms", until-promised)
 		}

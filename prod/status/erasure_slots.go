@@ -27,7 +27,7 @@ func (o *Overview) remainsInSlots(ctx context.Context, f *forecast, dead deadRec
 		}
 		if c.head.State == format.ChainSwept && f.Now > c.head.SweptAt+2*o.Dials.RequestLife {
 			f.deletes(keys.Settle, c.head.SweptAt+o.Dials.InProduction().KeepDropped)
-			f.delay("star %s has left slots behind the end of a chain, which stay longer: see %s", id.star, o.Spell.Command("nova lost ls --dropped"))
+			f.delay("server %s has left shared objects past the end of its write-ahead log, and those are kept longer: see %s", id.star, o.Spell.Command("nova lost ls --dropped"))
 		}
 		s := newSlotSearch(ctx, o, id, c, dead, f.Now)
 		if !s.mayHaveFrom(ctx, c.trim.Trimmed) {
@@ -41,7 +41,7 @@ func (o *Overview) remainsInSlots(ctx context.Context, f *forecast, dead deadRec
 			return 0, err
 		}
 		if s.unreadable {
-			f.delay("slots of star %s cannot be read, so they count as having those bytes: see %s", id.star, o.Spell.Command("nova status"))
+			f.delay("shared objects of server %s cannot be read, so they count as having those bytes: see %s", id.star, o.Spell.Command("nova status"))
 		}
 		rewritten = max(rewritten, by)
 	}
@@ -97,7 +97,7 @@ func (s *slotSearch) rewrittenBy(ctx context.Context, f *forecast, failed *failu
 			return errEnough
 		}
 		if m.Parked || m.Missing != 0 {
-			f.Stalls = slices.Compact(append(f.Stalls, "slots of that time cannot be rewritten: see "+
+			f.Stalls = slices.Compact(append(f.Stalls, "shared objects of that time cannot be compacted: see "+
 				s.Spell.Command("nova lost ls")+" and "+s.Spell.Command("nova parked ls")))
 		} else {
 			failed.note(due, r)
@@ -109,7 +109,7 @@ func (s *slotSearch) rewrittenBy(ctx context.Context, f *forecast, failed *failu
 		return 0, unlessEnough(err)
 	}
 	if ready > f.Now {
-		f.delay("slots that may have those bytes, or slots before them, wait for their rewrite. It can come sooner, and --denorm-age-cap limits the wait")
+		f.delay("shared objects that may have those bytes, or earlier ones, wait for compaction. It can come sooner, and --denorm-age-cap limits the wait")
 	}
 	return f.finishes(keys.Denorm, ready), nil
 }

@@ -41,7 +41,7 @@ func objectionsOf(w *auditlog.Work, spell remedy.Speller) (lines []string) {
 	for _, o := range all.First {
 		text, file := o.Text, "No incident file is written yet"
 		if o.Alike > 0 {
-			text += ". The same rule is broken by " + human.Count(o.Alike, "more job") + " of this duty"
+			text += ". The same rule is broken by " + human.Count(o.Alike, "more job") + " of this queue"
 		}
 		if o.Incident != "" {
 			file = spell.Command("nova incident get") + " " + remedy.Argument(o.Incident) + " saves the evidence"

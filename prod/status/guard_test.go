@@ -15,7 +15,7 @@ func TestLikeObjectionsAreOneLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"the guard of auditor a objects to the denorm of x: rule 3: why. The same rule is broken by 6 more jobs of this duty. " +
+		"the guard of auditor a objects to the denorm of x: rule 3: why. The same rule is broken by 6 more jobs of this queue. " +
 			"It is refused and retried, so nothing is lost. nova incident get f saves the evidence",
 		"the guard of auditor a objects to 2 other jobs",
 	}

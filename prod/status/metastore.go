@@ -61,10 +61,13 @@ func (s *Status) memberLine(m *meta.Member) string {
 	return fmt.Sprintf("%s, %s, %s, %s on disk", m.Address, m.Name, use, Bytes(m.Bytes))
 }
 
-// memberName introduces what a member reports.
+// memberName is what a reason calls a member. Only a fleet's etcd has several.
 func (c *Config) memberName(m *meta.Member) string {
-	if c.IsPostgres {
-		return postgresName
+	switch {
+	case m.Engine == meta.PebbleVersion:
+		return pebbleName
+	case c.IsPostgres, c.Setup == remedy.Directory:
+		return c.silentName()
 	}
-	return "etcd: member " + m.Name + " says"
+	return "etcd: member " + cmp.Or(m.Name, "?")
 }

@@ -77,25 +77,25 @@ var noteCounters = []struct {
 	label      string // when more than one kind: the label that tells them apart
 	values     []string
 }{
-	{"nova_auditor_probe_verdicts_total", "verdicts of the reap probe", []core.NoteKind{core.NoteProbeStand, core.NoteProbeGCWorthy, core.NoteProbeReapable, core.NoteProbeGone, core.NoteProbeFailed},
+	{"nova_auditor_probe_verdicts_total", "verdicts of the job reap on whether a compacted object is still needed", []core.NoteKind{core.NoteProbeStand, core.NoteProbeGCWorthy, core.NoteProbeReapable, core.NoteProbeGone, core.NoteProbeFailed},
 		"verdict", []string{"stand", "gc-worthy", "reapable", "gone", "failed"}},
-	{"nova_auditor_teardown_gated_total", "teardown walks that waited for a rewrite", []core.NoteKind{core.NoteTeardownGated}, "", nil},
-	{"nova_auditor_slots_trimmed_total", "deleted chain slots that the trimmed cursor has passed, over all stores of their sets", []core.NoteKind{core.NoteSlotsTrimmed}, "", nil},
-	{"nova_auditor_settle_bytes_total", "bytes that settle rewrites moved", []core.NoteKind{core.NoteSettleBytes}, "", nil},
-	{"nova_auditor_settle_spans_total", "spans that settle rewrites moved", []core.NoteKind{core.NoteSettleSpans}, "", nil},
-	{"nova_auditor_settle_objects_total", "settled objects that settle rewrites wrote", []core.NoteKind{core.NoteSettleOutput}, "", nil},
-	{"nova_auditor_objects_reaped_total", "settled objects deleted by the reap-check", []core.NoteKind{core.NoteReapDeleted}, "", nil},
-	{"nova_auditor_orphans_total", "outcomes of the orphan duty", []core.NoteKind{core.NoteOrphanCondemned, core.NoteOrphanReclaimed, core.NoteOrphanVisible, core.NoteOrphanNothing, core.NoteOrphanUploadAborted},
+	{"nova_auditor_teardown_gated_total", "removals of a deleted stream's rows that waited for a compaction", []core.NoteKind{core.NoteTeardownGated}, "", nil},
+	{"nova_auditor_slots_trimmed_total", "shared objects that were deleted after their compaction, counted in every bucket that had them", []core.NoteKind{core.NoteSlotsTrimmed}, "", nil},
+	{"nova_auditor_settle_bytes_total", "bytes that the job denorm has compacted", []core.NoteKind{core.NoteSettleBytes}, "", nil},
+	{"nova_auditor_settle_spans_total", "index entries of uncompacted appends that the job denorm has compacted", []core.NoteKind{core.NoteSettleSpans}, "", nil},
+	{"nova_auditor_settle_objects_total", "compacted objects that the job denorm has written", []core.NoteKind{core.NoteSettleOutput}, "", nil},
+	{"nova_auditor_objects_reaped_total", "compacted objects that the job reap has deleted", []core.NoteKind{core.NoteReapDeleted}, "", nil},
+	{"nova_auditor_orphans_total", "outcomes of the job orphan, which deletes objects that never came into use", []core.NoteKind{core.NoteOrphanCondemned, core.NoteOrphanReclaimed, core.NoteOrphanVisible, core.NoteOrphanNothing, core.NoteOrphanUploadAborted},
 		"outcome", []string{"condemned", "reclaimed", "visible", "nothing", "upload-aborted"}},
-	{"nova_auditor_slots_missing_total", "checks that found no intact copy of a slot or settled object", []core.NoteKind{core.NoteMissing}, "", nil},
-	{"nova_auditor_objects_rebuilt_total", "missing or damaged settled objects that were rebuilt from other copies", []core.NoteKind{core.NoteRebuilt}, "", nil},
+	{"nova_auditor_slots_missing_total", "checks that found no intact copy of a shared or compacted object", []core.NoteKind{core.NoteMissing}, "", nil},
+	{"nova_auditor_objects_rebuilt_total", "missing or damaged compacted objects that were rebuilt from other copies", []core.NoteKind{core.NoteRebuilt}, "", nil},
 	{"nova_auditor_ranges_lost_total", "records that were marked as lost", []core.NoteKind{core.NoteLost}, "", nil},
-	{"nova_auditor_chains_settled_total", "chain epochs settled", []core.NoteKind{core.NoteChainSettled}, "", nil},
-	{"nova_auditor_markers_far_total", "markers dated by a wrong clock", []core.NoteKind{core.NoteFarAhead}, "", nil},
-	{"nova_star_chunks_acked_total", "chunks acknowledged", []core.NoteKind{core.NoteAcked}, "", nil},
-	{"nova_star_slots_committed_total", "slots committed", []core.NoteKind{core.NoteSlotCommitted}, "", nil},
-	{"nova_star_slots_absorbed_total", "slots absorbed", []core.NoteKind{core.NoteAbsorbed}, "", nil},
-	{"nova_star_epochs_minted_total", "chain epochs minted", []core.NoteKind{core.NoteMinted}, "", nil},
+	{"nova_auditor_chains_settled_total", "write-ahead logs that have ended and are fully indexed", []core.NoteKind{core.NoteChainSettled}, "", nil},
+	{"nova_auditor_markers_far_total", "tasks dated by a wrong clock", []core.NoteKind{core.NoteFarAhead}, "", nil},
+	{"nova_star_chunks_acked_total", "acknowledged chunks, each of which has records of one stream in one shared object", []core.NoteKind{core.NoteAcked}, "", nil},
+	{"nova_star_slots_committed_total", "shared objects written", []core.NoteKind{core.NoteSlotCommitted}, "", nil},
+	{"nova_star_slots_absorbed_total", "shared objects indexed", []core.NoteKind{core.NoteAbsorbed}, "", nil},
+	{"nova_star_epochs_minted_total", "write-ahead logs begun", []core.NoteKind{core.NoteMinted}, "", nil},
 }
 
 func countedMetrics(s scrape, t *cluster.Counters) {
@@ -110,13 +110,13 @@ func countedMetrics(s scrape, t *cluster.Counters) {
 	}
 	for q := range keys.Queue(keys.Queues) {
 		markers := t.Duty(q)
-		s.counter("nova_auditor_markers_run_total", "markers that duties began to work on", markers.Runs, "queue", q.String())
-		s.counter("nova_auditor_markers_back_total", "markers whose work failed and will be retried", markers.Backoffs, "queue", q.String())
-		s.counter("nova_auditor_markers_parked_total", "markers whose work failed for good", markers.Parked, "queue", q.String())
+		s.counter("nova_auditor_markers_run_total", "tasks that background jobs began to work on", markers.Runs, "queue", q.String())
+		s.counter("nova_auditor_markers_back_total", "tasks whose work failed and will be retried", markers.Backoffs, "queue", q.String())
+		s.counter("nova_auditor_markers_parked_total", "tasks whose work failed for good", markers.Parked, "queue", q.String())
 	}
 	for cause, n := range t.Rounds() {
-		s.counter("nova_auditor_rounds_total", "rounds of rewrites that began before the age cap, for the metastore's quota, its memory "+
-			"(also the rows that --take-over lets wait), the staging file, ten slots for each stream, a restart or a deletion", n, "cause", string(cause))
+		s.counter("nova_auditor_rounds_total", "full compactions that began before --denorm-age-cap required them, because of the metastore's quota, its memory "+
+			"(also the rows that --take-over lets wait), the staging file, ten shared objects for each stream, a restart or a deletion", n, "cause", string(cause))
 	}
 	s.counter("nova_auditor_guard_objections_total", "attempts of jobs to whose mutations the guard has objected", t.Objections.Load())
 	s.gauge("nova_auditor_guard_jobs", "jobs to which the guard has objected twice, and that have not succeeded since", float64(t.ObjectedJobs.Load()))

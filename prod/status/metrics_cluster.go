@@ -28,8 +28,8 @@ func processMetrics(s scrape, c *cluster.Cluster) {
 		s.gauge("nova_outage", "1 while a store or the metastore is unavailable to this process, or the metastore is full", isAway, "of", what)
 	}
 	for star, count := range c.Replications.Counts() {
-		s.gauge("nova_star_replicas", "buckets to which the star writes each slot", float64(count.Have), "star", star)
-		s.gauge("nova_star_replicas_configured", "buckets to which the star writes each slot when all answer", float64(count.Configured), "star", star)
+		s.gauge("nova_star_replicas", "buckets to which the server writes each shared object", float64(count.Have), "star", star)
+		s.gauge("nova_star_replicas_configured", "buckets to which the server writes each shared object when all answer", float64(count.Configured), "star", star)
 	}
 	if c.Journal != nil {
 		stats := c.Journal.Stats()
@@ -59,8 +59,8 @@ func damageMetrics(s scrape, c *cluster.Cluster) {
 	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 	defer cancel()
 	if records, copies, err := admin.CountDamage(ctx, c.Metadata); err == nil {
-		s.gauge("nova_damage_records", "chunks of slots, and settled objects, with records that have no intact copy and are not given up: the same in every auditor", float64(records))
-		s.gauge("nova_damage_copies", "slots and objects of backups or the change log whose copy in some store is missing or damaged: the same in every auditor", float64(copies))
+		s.gauge("nova_damage_records", "parts of shared objects, and compacted objects, with records that have no intact copy and are not given up: the same in every auditor", float64(records))
+		s.gauge("nova_damage_copies", "shared objects and objects of backups or the change log whose copy in some store is missing or damaged: the same in every auditor", float64(copies))
 	}
 	if found, err := admin.RecordedViolations(ctx, c.Metadata); err == nil {
 		s.gauge("nova_invariant_violations", "violations of the invariants that the last nova verify --report has found: the same in every auditor", float64(found.Count))

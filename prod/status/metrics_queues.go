@@ -91,16 +91,16 @@ func (b *backlogs) report(s scrape) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	since := time.Since(b.counted)
-	s.gauge("nova_queue_count_age_seconds", "how long ago the markers were counted: more than a few minutes when the metastore does not answer", since.Seconds())
+	s.gauge("nova_queue_count_age_seconds", "how long ago the tasks were counted: more than a few minutes when the metastore does not answer", since.Seconds())
 	if !b.known || since >= countCounts {
 		return
 	}
 	for q := range keys.Queue(keys.Queues) {
 		of, label := b.queues[q], []string{"queue", q.String()}
-		s.gauge("nova_queue_backlog", "markers that are past due, in the shards that this process holds: the sum over all processes is the cluster's. "+
-			"For retention, also the empty streams that stars are to delete", float64(of.Due), label...)
-		s.gauge("nova_queue_backlog_growth", "markers by which the backlog has grown, if it has done so for minutes; otherwise 0", float64(b.c.Auditing.GrownOf(q)), label...)
-		s.gauge("nova_queue_parked", "markers that failed for good and wait for an operator, in the shards that this process holds", float64(of.Parked), label...)
-		s.gauge("nova_queue_oldest_age_seconds", "how far past due the oldest marker is", seconds(max(of.Oldest, b.c.Auditing.OldestOf(q))), label...)
+		s.gauge("nova_queue_backlog", "tasks that are past due, in this process's share of the queue: the sum over all processes is the cluster's. "+
+			"For retention, also the empty streams that servers are to delete", float64(of.Due), label...)
+		s.gauge("nova_queue_backlog_growth", "tasks by which the backlog has grown, if it has done so for minutes; otherwise 0", float64(b.c.Auditing.GrownOf(q)), label...)
+		s.gauge("nova_queue_parked", "tasks that failed for good and wait for an operator, in this process's share of the queue", float64(of.Parked), label...)
+		s.gauge("nova_queue_oldest_age_seconds", "how far past due the oldest task is", seconds(max(of.Oldest, b.c.Auditing.OldestOf(q))), label...)
 	}
 }

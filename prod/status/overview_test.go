@@ -132,9 +132,9 @@ func testStatusSaysWhatIsWrong(t *testing.T) {
 		t.Errorf("%s, unread %q", s.Verdict, s.Unread)
 	}
 	reasonWith(t, &s, "no auditor runs")
-	reasonWith(t, &s, "no star runs")
+	reasonWith(t, &s, "no server runs")
 	reasonWith(t, &s, "reap is stalled")
-	reasonWith(t, &s, "1 marker failed for good")
+	reasonWith(t, &s, "1 task failed for good")
 	if d := s.Duties[keys.Reap]; d.Due != 1 || d.Oldest < 3_500_000 {
 		t.Errorf("reap: %+v", d)
 	}

@@ -13,8 +13,8 @@ import (
 	"nova/prod/usage"
 )
 
-// ofEtcd matches what is true only of etcd. Flags keep its name.
-var ofEtcd = regexp.MustCompile(`(^|[^-])etcd|compact|defragment|empty pages|fit into|PostgreSQL|for history|leader|alarm`)
+// ofEtcd matches what is true only of etcd. Flags keep its name, and records are compacted on every metastore.
+var ofEtcd = regexp.MustCompile(`(^|[^-])etcd|(been|never|,) compacted|compacts? (etcd|its history)|not compacted|defragment|empty pages|fit into|PostgreSQL|for history|leader|alarm`)
 
 func pebbleStatus(inUse int64, report usage.Report) *Status {
 	members := []meta.Member{{Name: "nova", Answers: true, Leads: true, Engine: meta.PebbleVersion, Bytes: 200, InUse: inUse, Quota: 1000}}
@@ -32,7 +32,7 @@ func TestTheStatusOfPebbleGivesItsOwnRemedies(t *testing.T) {
 		want         string
 	}{
 		{inUse: 400, spans: 300, report: usage.Report{Uncompacted: warnUncompacted, Heap: 64, MostWaitingRows: 1}},
-		{inUse: 760, spans: 600, want: "Pebble uses 76% of its quota, mostly for spans, and new streams are refused: lower the load"},
+		{inUse: 760, spans: 600, want: "Pebble uses 76% of its quota, mostly for uncompacted appends, and new streams are refused: lower the load"},
 		{inUse: 760, spans: 10, want: "of several kinds, and new streams are refused: delete streams, or start with a larger --etcd-quota-mib"},
 		{inUse: 760, partial: true, want: "check the auditors"},
 		{report: usage.Report{Uncompacted: warnUncompacted + 1}, want: "Pebble has kept one revision for 3h"},
@@ -50,7 +50,7 @@ func TestTheStatusOfPebbleGivesItsOwnRemedies(t *testing.T) {
 		if err := s.Print(&text); err != nil {
 			t.Fatal(err)
 		}
-		hasLines := strings.Contains(text.String(), "in use of 1000 B, 200 B on disk") && strings.Contains(text.String(), "Pebble holds  spans")
+		hasLines := strings.Contains(text.String(), "in use of 1000 B, 200 B on disk") && strings.Contains(text.String(), "Pebble holds  uncompacted appends")
 		if wrong := ofEtcd.FindString(text.String()); wrong != "" || !hasLines {
 			t.Errorf("%+v: the status has %q, or lacks Pebble's lines:\n%s", c, wrong, &text)
 		}
@@ -59,9 +59,9 @@ func TestTheStatusOfPebbleGivesItsOwnRemedies(t *testing.T) {
 
 func TestRoundsOfTheCauseMemoryAreExplained(t *testing.T) {
 	for want, u := range map[string]Usage{
-		"rows wait": pebbleStatus(1, usage.Report{}).Usage,
-		"with --take-over a round of the cause memory begins once 300 or more wait. " +
-			"For fewer rounds, raise --memory-mib, which lets more rows wait and makes takeovers longer": pebbleStatus(1, usage.Report{MostWaitingRows: 300}).Usage,
+		"uncompacted appends wait": pebbleStatus(1, usage.Report{}).Usage,
+		"with --take-over a full compaction (cause: memory) begins once 300 or more wait. " +
+			"For fewer full compactions, raise --memory-mib, which lets more uncompacted appends wait and makes takeovers longer": pebbleStatus(1, usage.Report{MostWaitingRows: 300}).Usage,
 	} {
 		u.explainRewrites(auditlog.Rewrites{Rounds: map[plan.Cause]int64{plan.CauseMemory: 3}}, &Config{})
 		if got := u.Rewrites.line(); !strings.HasSuffix(got, want) {

@@ -36,7 +36,11 @@ func (s *Status) Print(to io.Writer) error {
 	}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for i := range s.Etcd {
-		_, _ = fmt.Fprintf(w, "%s\t%s\n", head(i, s.metastoreName()), s.memberLine(&s.Etcd[i]))
+		label, text := s.metastoreName(), s.memberLine(&s.Etcd[i])
+		if s.single { // Its user has not chosen the metastore, and may not know its name.
+			label, text = "metastore", label+", "+text
+		}
+		_, _ = fmt.Fprintf(w, "%s\t%s\n", head(i, label), text)
 	}
 	if s.Verdict != NoAnswer {
 		s.printParts(w)
@@ -53,8 +57,11 @@ func (s *Status) Print(to io.Writer) error {
 		if err := s.printSpace(&b); err != nil {
 			return err
 		}
-		b.WriteByte('\n')
-		for _, line := range append(s.Usage.lines(s.metastoreName()), s.userLines()...) {
+		lines := append(s.usageLines(), s.userLines()...)
+		if len(lines) > 0 {
+			b.WriteByte('\n')
+		}
+		for _, line := range lines {
 			fmt.Fprintf(&b, "%-14s%s\n", line.Name, line.Text)
 		}
 	}
@@ -72,9 +79,9 @@ func (s *Status) behind() string {
 		}
 	}
 	if due == 0 {
-		return "Nothing is past due."
+		return "No background work is past due."
 	}
-	markers := count(due, "marker is", "markers are")
+	markers := count(due, "task is", "tasks are")
 	if last.Name == "" { // GC's markers and the hints for stars have no time.
 		return markers + " past due."
 	}
@@ -116,8 +123,8 @@ func (s *Status) printParts(w io.Writer) {
 	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\nundo\t%s\n", s.Format, s.metastoreBackupLine(), s.undoLine()) // The caller's Flush reports errors.
 	_, _ = fmt.Fprintf(w, "scrub\t%s\nerasure\t%s\n", s.scrubLine(), s.erasureLine())
 	if s.Cuts > 0 {
-		_, _ = fmt.Fprintf(w, "cuts\t%s of a dead star ended lately: %s lists records behind the end\n",
-			count(s.Cuts, "chain", "chains"), s.spell.Command("nova lost ls --dropped"))
+		_, _ = fmt.Fprintf(w, "crashes\t%s of a dead server ended lately: %s lists any records past the end\n",
+			count(s.Cuts, "write-ahead log", "write-ahead logs"), s.spell.Command("nova lost ls --dropped"))
 	}
 	if line := s.copyLine(); line != "" {
 		_, _ = fmt.Fprintf(w, "copy\t%s\n", human.EscapeLine(line))
@@ -126,27 +133,77 @@ func (s *Status) printParts(w io.Writer) {
 		_, _ = fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "stores"), x.Name, strings.TrimSpace(x.State()+"  "+human.EscapeLine(x.Place)))
 	}
 	for _, class := range s.UnservedClasses {
-		_, _ = fmt.Fprintf(w, "classes\tno %s star runs: the other stars serve streams of that class\n", class)
-	}
-	n := 0
-	for i := range s.Stars {
-		if x := &s.Stars[i]; isWorthALine(x) {
-			_, _ = fmt.Fprintf(w, "%s\t%s\n", head(n, "stars"), human.EscapeLine(starLine(x, s.spell)))
-			n++
+		if !s.single { // It serves every class itself.
+			_, _ = fmt.Fprintf(w, "classes\tno %s server runs: the other servers take the streams of that class\n", class)
 		}
 	}
-	if n == 0 {
-		fmt.Fprintf(w, "stars\tnone\n")
+	label := "servers"
+	if s.single {
+		label = "server"
 	}
-	for i, server := range s.Servers {
-		_, _ = fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "servers"), human.Quote(server.Name), server.Summary())
+	servers := s.serverLines()
+	for i, server := range servers {
+		_, _ = fmt.Fprintf(w, "%s\t%s\n", head(i, label), human.EscapeLine(strings.TrimSpace(server.Name+"  "+server.Text)))
 	}
-	for i, a := range s.Auditors {
-		_, _ = fmt.Fprintf(w, "%s\t%s  holds %s of every duty\n", head(i, "auditors"), human.Quote(a.Name), shards(a.Shards))
+	if len(servers) == 0 {
+		fmt.Fprintf(w, "%s\tnone\n", label)
 	}
-	if len(s.Auditors) == 0 {
+	for i, a := range s.auditorLines() {
+		_, _ = fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "auditors"), human.Quote(a.Name), a.Text)
+	}
+	if len(s.Auditors) == 0 && !s.single {
 		fmt.Fprintf(w, "auditors\tnone\n")
 	}
+}
+
+// serverLines has a line for each star, to which it adds what the star's process says of itself. The
+// running stars of a single server share one line without a name.
+//
+// Scripts count the lines that match "NAME +alive".
+func (s *Status) serverLines() (lines []usageLine) {
+	processes := slices.Clone(s.Servers)
+	if s.single && len(processes) == 1 {
+		lines = append(lines, usageLine{Text: processes[0].summaryAlone()})
+		processes = nil
+	}
+	summarized := len(lines) > 0
+	for i := range s.Stars {
+		n := &s.Stars[i]
+		if !isWorthALine(n) || (summarized && n.Alive) {
+			continue
+		}
+		text := starLine(n, s.spell)
+		if j := slices.IndexFunc(processes, func(p Server) bool { return p.Name == n.Name }); j >= 0 {
+			text += "; " + processes[j].Summary()
+			processes = slices.Delete(processes, j, j+1)
+		}
+		lines = append(lines, usageLine{n.Name, text})
+	}
+	for _, p := range processes {
+		lines = append(lines, usageLine{p.Name, p.Summary()})
+	}
+	return lines
+}
+
+// auditorLines says how the auditors share their work. A single server has nobody to share it with.
+//
+// Scripts count the lines that match "NAME +holds".
+func (s *Status) auditorLines() (lines []usageLine) {
+	if s.single {
+		return nil
+	}
+	all := 0
+	for _, a := range s.Auditors {
+		all += len(a.Shards)
+	}
+	for _, a := range s.Auditors {
+		text := fmt.Sprintf("holds %d of the %d parts of every task queue", len(a.Shards), all)
+		if len(a.Shards) == all {
+			text = "holds all tasks of the background jobs"
+		}
+		lines = append(lines, usageLine{a.Name, text})
+	}
+	return lines
 }
 
 // isWorthALine leaves out the stars of which nothing is left to do.
@@ -154,8 +211,9 @@ func isWorthALine(n *admin.Node) bool {
 	return n.Alive || n.ToAbsorb > 0 || n.ToTrim > 0 || n.Unsettled > 0
 }
 
+// starLine is what follows a star's name.
 func starLine(n *admin.Node, spell remedy.Speller) string {
-	line := n.Name + "  " + n.State
+	line := n.State
 	if len(n.Classes) > 0 {
 		line += ", " + strings.Join(n.Classes, " and ")
 	}
@@ -163,7 +221,8 @@ func starLine(n *admin.Node, spell remedy.Speller) string {
 		line += ", " + replicasOf(n)
 	}
 	if !n.Alive && n.Unsettled > 0 {
-		line += fmt.Sprintf(". Other stars lead its streams, and the settle duty ends %s of it", count(int64(n.Unsettled), "chain", "chains"))
+		line += ". Any running server takes its streams, and the background job settle indexes what it has left in " +
+			count(int64(n.Unsettled), "write-ahead log", "write-ahead logs")
 		if !isOfServe(n.Name) {
 			line += ". Start it again, or: " + spell.Command("nova node decommission") + " --star " + remedy.ShellWord(n.Name)
 		}
@@ -187,28 +246,23 @@ func (s *Store) State() string {
 	case !s.Answers:
 		return "NOT USABLE"
 	}
-	return "answers, and is the cluster's"
+	return "answers, and belongs to this cluster"
 }
 
-func shards(held []int) string {
-	if len(held) == 0 {
-		return "no shard"
-	}
-	text := make([]string, len(held))
-	for i, n := range held {
-		text[i] = fmt.Sprint(n)
-	}
-	if len(held) == 1 {
-		return "shard " + text[0]
-	}
-	return "shards " + strings.Join(text, " ")
+// shownDuties leaves out the idle duties of a single server.
+func (s *Status) shownDuties() []Duty {
+	return slices.DeleteFunc(slices.Clone(s.Duties), func(d Duty) bool { return s.single && d.State == Idle })
 }
 
 func (s *Status) printDuties(b io.Writer) error {
+	duties := s.shownDuties()
+	if len(duties) == 0 {
+		return nil
+	}
 	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "DUTY\tSTATE\tDUE\tOLDEST\tDONE AN HOUR\tNEXT\tWHAT IT DOES")
-	for i := range s.Duties {
-		d := &s.Duties[i]
+	fmt.Fprintln(w, "JOB\tSTATE\tDUE\tOLDEST\tDONE AN HOUR\tNEXT\tWHAT IT DOES")
+	for i := range duties {
+		d := &duties[i]
 		oldest, rate, next := "-", "-", "-"
 		if d.Oldest > 0 {
 			oldest = human.Rounded(d.Oldest).String()
@@ -234,7 +288,7 @@ func (s *Status) printSpace(b io.Writer) error {
 	if !x.Exact {
 		about = "about "
 	}
-	fmt.Fprintf(w, "live\t%s%s\tand %s more in slots, to be rewritten\n", about, Bytes(x.Settled), Bytes(x.InSlots))
+	fmt.Fprintf(w, "live\t%s%s\tin compacted objects, and %s more in shared objects, to be compacted\n", about, Bytes(x.Settled), Bytes(x.InSlots))
 	for i, g := range x.Garbage {
 		size := Bytes(g.Bytes).String()
 		if g.Bytes >= 0 {
@@ -246,7 +300,7 @@ func (s *Status) printSpace(b io.Writer) error {
 		fmt.Fprintf(w, "garbage\tnone\t\n")
 	}
 	if x.Stays > 0 {
-		fmt.Fprintf(w, "stays\t%s%s\tdead parts of objects that are mostly alive: not worth a rewrite\n", about, Bytes(x.Stays))
+		fmt.Fprintf(w, "stays\t%s%s\tdead parts of objects that are mostly alive: not worth compacting\n", about, Bytes(x.Stays))
 	}
 	return w.Flush()
 }
@@ -255,7 +309,7 @@ func (s *Status) printSpace(b io.Writer) error {
 func goes(g *Garbage, now core.Ms) string {
 	n := count(g.Objects, "object", "objects")
 	if g.Late {
-		return fmt.Sprintf("%s, gone once %s catches up", n, g.Duty)
+		return fmt.Sprintf("%s, gone once the job %s catches up", n, g.Duty)
 	}
 	if g.Last-g.First < 1000 {
 		return fmt.Sprintf("%s, gone %s", n, When(g.First, now))
@@ -276,7 +330,7 @@ func pausesOf(all []auditor.Pause) (lines []string) {
 		})
 		what := strings.Join(names, ", ")
 		if len(names) == keys.Queues {
-			what = "all duties"
+			what = "all background jobs"
 		}
 		lines = append(lines, fmt.Sprintf("%s paused by %s until %s: %s", what, human.Quote(first.By), human.Moment(first.Until), human.Quote(first.Reason)))
 	}

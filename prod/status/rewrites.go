@@ -54,7 +54,7 @@ func (u *Usage) adviceAgainst(cause plan.Cause, c *Config) string {
 		return remedy.RaiseQuota.For(c.Setup)
 	case plan.CauseMemory:
 		if u.mostWaiting > 0 { // Otherwise the rounds are those of an earlier server, which had --take-over.
-			return "raise --memory-mib, which lets more rows wait and makes takeovers longer"
+			return "raise --memory-mib, which lets more uncompacted appends wait and makes takeovers longer"
 		}
 	case plan.CauseStaging:
 		return "raise --staging-mib"
@@ -78,16 +78,16 @@ func (r *Rewrites) line() string {
 	for _, cause := range r.causes() {
 		rounds, causes = rounds+r.Rounds[cause], append(causes, fmt.Sprint(cause, " ", r.Rounds[cause]))
 	}
-	line := count(rounds, "round", "rounds") + " in 24 hours"
+	line := count(rounds, "full compaction", "full compactions") + " in 24 hours"
 	if rounds > 0 {
-		line += " (" + strings.Join(causes, ", ") + ")"
+		line += " (by cause: " + strings.Join(causes, ", ") + ")"
 	}
-	line += fmt.Sprintf(", %s; %s", count(r.Objects, "object", "objects"), count(r.WaitingRows, "row waits", "rows wait"))
+	line += fmt.Sprintf(", %s written; %s", count(r.Objects, "object", "objects"), count(r.WaitingRows, "uncompacted append waits", "uncompacted appends wait"))
 	if r.MostWaitingRows > 0 && r.Rounds[plan.CauseMemory] > 0 {
-		line += fmt.Sprintf(". A takeover loads every row, so with --take-over a round of the cause memory begins once %d or more wait", r.MostWaitingRows)
+		line += fmt.Sprintf(". A takeover must load them all, so with --take-over a full compaction (cause: memory) begins once %d or more wait", r.MostWaitingRows)
 	}
 	if r.Advice != "" {
-		line += ". For fewer rounds, " + r.Advice
+		line += ". For fewer full compactions, " + r.Advice
 	}
 	return line
 }

@@ -102,7 +102,7 @@ func (s *Status) scrubProblems() (reasons []string) {
 		if x.Unlisted > 0 {
 			amount = "at least " + amount
 		}
-		reasons = append(reasons, fmt.Sprintf("the scrub has found %s %s, such as %s. %s. The scrub checks again within 15 minutes, unless a duty is paused",
+		reasons = append(reasons, fmt.Sprintf("the scrub has found %s %s, such as %s. %s. The scrub checks again within 15 minutes, unless a background job is paused",
 			amount, kind.fault, objects[0], kind.remedy))
 	}
 	if x.stalled && len(s.Pauses) == 0 {
@@ -124,5 +124,5 @@ func scrubMetrics(ctx context.Context, s scrape, c *cluster.Cluster) {
 	s.gauge("nova_scrub_age_seconds", "time since the last whole pass of the scrub ended, or since the first one began: the same in every auditor", seconds(age))
 	s.gauge("nova_scrub_objects", "objects that the last whole pass of the scrub has checked", float64(summary.Objects))
 	s.gauge("nova_scrub_read_bytes", "bytes that the last whole pass of the scrub has read", float64(summary.Bytes))
-	s.gauge("nova_scrub_findings", "objects that the scrub has found unwatched, resized or unreadable", float64(len(summary.Findings))+float64(summary.Unlisted))
+	s.gauge("nova_scrub_findings", "objects that the scrub has found leaked, resized or unreadable", float64(len(summary.Findings))+float64(summary.Unlisted))
 }

@@ -24,6 +24,11 @@ func (s Server) Summary() string {
 	return fmt.Sprintf("%s, leads %s, forwards %.1f requests a second", s.State, count(int64(s.Leads), "active stream", "active streams"), s.Forwards)
 }
 
+// summaryAlone is Summary for a server that has no other to forward to.
+func (s Server) summaryAlone() string {
+	return s.State + ", with " + count(int64(s.Leads), "active stream", "active streams")
+}
+
 // servers returns what the processes say of themselves.
 func (o *Overview) servers(ctx context.Context) (all []Server, problems []string, err error) {
 	members, err := roster.Read(ctx, o.Meta)

@@ -32,7 +32,7 @@ func (o *Overview) endOfDead(ctx context.Context, id chainID, c *chain) (end uin
 
 // deadSlots adds up the slots whose records were all rewritten, and returns the endOfDead of each chain.
 func (o *Overview) deadSlots(ctx context.Context, now core.Ms, s *Space) (dead Garbage, ends map[chainID]uint64, err error) {
-	dead.What, dead.Duty = "slots whose records were rewritten", keys.TrimCheck.String()
+	dead.What, dead.Duty = "shared objects whose records were compacted", keys.TrimCheck.String()
 	order, all, err := o.chains(ctx, rangeFrom(keys.ChainsRange()), rangeEnd(keys.ChainsRange()))
 	if err != nil {
 		return dead, nil, err

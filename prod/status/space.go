@@ -99,7 +99,7 @@ func (o *Overview) space(ctx context.Context, now core.Ms, rows *refRows) (s Spa
 	if err := o.refs(ctx, &s, suspects, deadEnds, rows); err != nil {
 		return s, 0, err
 	}
-	objects, rework := Garbage{What: "objects that no stream names", Duty: keys.Reap.String()}, Garbage{What: "dead parts of objects that will be rewritten", Duty: keys.GC.String()}
+	objects, rework := Garbage{What: "compacted objects that no stream needs", Duty: keys.Reap.String()}, Garbage{What: "dead parts of objects that will be compacted again", Duty: keys.GC.String()}
 	for _, x := range suspects {
 		n, size := int64(x.share+.5), int64(float64(x.bytes)*x.share)
 		switch {

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,7 +76,8 @@ type Status struct {
 	UnservedClasses []string `json:"unserved_classes"` // their streams are served by stars of another class
 
 	spell  remedy.Speller
-	silent string // what the metastore is called if no member answers
+	silent string // what the metastore is called if nothing is known of it
+	single bool   // one server is the whole cluster, so texts for people leave out what does not apply to it
 }
 
 // Auditor is an auditor that lives, and the part of every queue that it works on.
@@ -98,6 +98,9 @@ func NoAnswerOf(members []meta.Member, err error) Status {
 func StatusOf(ctx context.Context, c Config) Status {
 	s := statusOf(ctx, c)
 	s.Metastore = c.metastoreName()
+	if s.Verdict == NoAnswer {
+		s.silent = c.silentName()
+	}
 	return s
 }
 
@@ -108,9 +111,7 @@ func statusOf(ctx context.Context, c Config) Status {
 	}
 	members, err := meta.Health(ctx)
 	if err != nil {
-		s := NoAnswerOf(members, c.Spell.Error(c.noMember(members, err), c.Setup))
-		s.silent = c.silentName()
-		return s
+		return NoAnswerOf(members, c.Spell.Error(c.noMember(members, err), c.Setup))
 	}
 	o, err := Open(ctx, c)
 	if err != nil {
@@ -146,7 +147,7 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	})
 	var works []auditlog.Work
 	read("the stores", func() error { s.Stores = o.lookAtStores(ctx); return nil })
-	read("stars and auditors", func() (err error) { s.Stars, s.Auditors, err = o.nodes(ctx); return err })
+	read("servers and auditors", func() (err error) { s.Stars, s.Auditors, err = o.nodes(ctx); return err })
 	read("the auditors' audit logs", func() (err error) { works, err = o.Works(ctx); return err })
 	var ofServers []string
 	read("the servers", func() (err error) { s.Servers, ofServers, err = o.servers(ctx); return err })
@@ -159,12 +160,12 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	read("the last check of the invariants", func() (err error) { s.Violations, err = admin.RecordedViolations(ctx, o.Metadata); return err })
 	read("the scrub", func() (err error) { s.Scrub, err = o.scrub(ctx, s.At); return err })
 	read("the erasure time", func() (err error) { s.Erasure, err = proof.Time(ctx, o.Metadata); return err })
-	read("the cut chains", func() (err error) { s.Cuts, err = admin.CountCuts(ctx, o.Metadata); return err })
+	read("the ended write-ahead logs", func() (err error) { s.Cuts, err = admin.CountCuts(ctx, o.Metadata); return err })
 	read("pauses", func() (err error) { s.Pauses, err = auditor.Pauses(ctx, o.Metadata); return err })
 	for q := range keys.Queue(keys.Queues) {
 		read("queue "+q.String(), func() (err error) { s.Duties[q], err = o.duty(ctx, q); return err })
 	}
-	read("parked markers", func() (err error) {
+	read("parked tasks", func() (err error) {
 		from, end := keys.ParkRange()
 		s.Parked, err = o.Count(ctx, from, end)
 		return err
@@ -173,6 +174,7 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	read("live data and garbage", func() (err error) { s.Space, s.Missing, err = o.space(ctx, s.At, &refs); return err })
 	read("the use of the metastore", func() (err error) { s.Usage, err = o.usage(ctx, members); return err })
 	all.Wait()
+	s.single = (o.config.Setup == remedy.Directory || isPebble(members)) && len(s.Servers) <= 1 && len(s.Auditors) <= 1
 	s.Usage.Partial = s.unread("the use of the metastore") || s.unread("live data and garbage")
 	s.Usage.addRows("spans", refs.spans)
 	s.Usage.addRows("catalog", refs.catalog)
@@ -200,7 +202,7 @@ func (o *Overview) status(ctx context.Context, members []meta.Member) Status {
 	s.judge(&o.config)
 	if len(s.Auditors) == 0 && !errors.Is(o.noStores, ErrNotWanted) { // They would have ended.
 		if err := o.Outdated(ctx); err != nil { // Then no other remedy applies.
-			s.Verdict, s.Reasons = Look, []string{"no star or auditor starts on this metastore, and the rest of this status is out of date: " +
+			s.Verdict, s.Reasons = Look, []string{"no server or auditor starts on this metastore, and the rest of this status is out of date: " +
 				o.config.Spell.Error(err, o.config.Setup).Error()}
 		}
 	}
@@ -233,7 +235,7 @@ func (s *Status) judge(c *Config) {
 	for i := range s.Etcd {
 		m := &s.Etcd[i]
 		if !m.Answers {
-			look("etcd: member %s at %s does not answer: %s", cmp.Or(m.Name, "?"), m.Address, m.Problem)
+			look("%s at %s does not answer: %s", c.memberName(m), m.Address, m.Problem)
 		}
 		for _, a := range m.Alarms {
 			look("%s: %s", c.memberName(m), a)
@@ -247,27 +249,27 @@ func (s *Status) judge(c *Config) {
 	}
 	for i := range s.Stars {
 		if n := &s.Stars[i]; len(n.Replicas) < n.ConfiguredReplicas {
-			look("star %s writes %s. It takes a bucket back once that accepts writes; for one that is lost: %s BUCKET",
+			look("server %s writes %s. It uses a bucket again once that bucket accepts writes. If a bucket is lost for good, run %s BUCKET",
 				n.Name, replicasOf(n), s.spell.Command("nova bucket retire"))
 		}
 	}
-	if s.Auditors == nil && !s.unread("stars and auditors") {
-		look("no auditor runs: nothing is rewritten, and no garbage goes. %s", c.Spell.Advice(remedy.StartAuditor, c.Setup))
+	if s.Auditors == nil && !s.unread("servers and auditors") {
+		look("no auditor runs: nothing is compacted, and no garbage is deleted. %s", c.Spell.Advice(remedy.StartAuditor, c.Setup))
 	}
-	if !slices.ContainsFunc(s.Stars, func(n admin.Node) bool { return n.Alive }) && !s.unread("stars and auditors") {
-		look("no star runs: nobody can append or read. %s", c.Spell.Advice(remedy.StartStar, c.Setup))
+	if !slices.ContainsFunc(s.Stars, func(n admin.Node) bool { return n.Alive }) && !s.unread("servers and auditors") {
+		look("no server runs: nobody can append or read. %s", c.Spell.Advice(remedy.StartStar, c.Setup))
 	}
 	for i := range s.Duties {
 		if d := &s.Duties[i]; d.State == Still || d.State == Failing || d.State == Behind {
-			look("%s %s: %s", d.Name, d.State, d.Why)
+			look("the background job %s %s: %s", d.Name, d.State, d.Why)
 		}
 	}
 	if s.Parked > 0 {
-		look("%s failed for good: %s says why", human.Count(s.Parked, "marker"), s.spell.Command("nova parked ls"))
+		look("%s failed for good: %s says why", human.Count(s.Parked, "task"), s.spell.Command("nova parked ls"))
 	}
 	if s.Missing > 0 {
 		look("%s missing in every store: %s names the records",
-			count(s.Missing, "slot is", "slots are"), s.spell.Command("nova lost ls"))
+			count(s.Missing, "shared object is", "shared objects are"), s.spell.Command("nova lost ls"))
 	}
 	s.Reasons = append(s.Reasons, s.Damage.problems(s.spell)...)
 	s.Reasons = append(s.Reasons, s.violationProblems()...)

@@ -88,6 +88,11 @@ type RowUsage struct {
 	Bytes int64  `json:"bytes"`
 }
 
+// rowWords are the words for people, for those kinds of rows whose names in JSON are the specification's.
+var rowWords = map[string]string{"spans": "uncompacted appends", "catalog": "the index of compacted objects", "markers": "tasks", "chains": "write-ahead logs"}
+
+func (r RowUsage) noun() string { return cmp.Or(rowWords[r.Kind], r.Kind) }
+
 const (
 	rowOverhead  = 64  // bytes that etcd needs beside key and value, about
 	rowsToSample = 200 // of each range
@@ -229,8 +234,8 @@ func (u *Usage) problems(c *Config) (all []string) {
 
 // historyProblems reports old revisions that stay too long, or go too early. Pebble keeps one while it is being read.
 func (u *Usage) historyProblems(c *Config) (all []string) {
-	stays := fmt.Sprintf("%s has not been compacted for %s: %s", c.metastoreName(), human.Rounded(u.Uncompacted), remedy.StartCompaction.For(c.Setup))
-	goes := "compaction overtakes the backups"
+	stays := fmt.Sprintf("the history of %s has not been compacted for %s: %s", c.metastoreName(), human.Rounded(u.Uncompacted), remedy.StartCompaction.For(c.Setup))
+	goes := "the metastore compacts its history before a backup has read it"
 	if u.pebble {
 		stays = fmt.Sprintf("Pebble has kept one revision for %s, and its files keep the rows that were deleted since: "+
 			"let the backup or command that reads it finish, or restart the server", human.Rounded(u.Uncompacted))
@@ -255,9 +260,10 @@ func (u *Usage) filling(c *Config, consequence string) string {
 	if u.Partial && countsOnlyRows {
 		cause, advice = "what could not be read", "check the auditors"
 	} else if u.Partial {
-		cause, advice = "what could not be read", "check auditors and compaction"
+		cause, advice = "what could not be read", "check the auditors, and that etcd compacts its history"
 	} else if len(u.Rows) > 0 && u.Rows[0].Bytes > u.otherBytes()/2 { // Part of the rest is free space in the rows' pages.
-		switch cause = u.Rows[0].Kind; cause {
+		cause = u.Rows[0].noun()
+		switch u.Rows[0].Kind {
 		case "streams", "catalog":
 			advice = "delete or trim streams"
 		default:
@@ -284,13 +290,37 @@ func (u *Usage) otherBytes() int64 {
 // usageLine is one line of the status, and one row of the console.
 type usageLine struct{ Name, Text string }
 
-func (u *Usage) lines(metastore string) []usageLine {
+// usageLines says what the cluster consumes. A single server describes its metastore's rows only once they matter.
+func (s *Status) usageLines() (lines []usageLine) {
+	u := &s.Usage
 	if u.Revisions == 0 { // Nothing was read.
 		return nil
 	}
-	var holds, requests []string
+	if !s.single || u.space().Reaches(core.RewriteSooner) {
+		lines = u.metastoreLines(s.metastoreName())
+	}
+	if u.MetastoreDisk.Bytes > 0 {
+		lines = append(lines, usageLine{s.metastoreName() + " disk", u.MetastoreDisk.String()})
+	}
+	if waited := u.Waits.Waits(); len(waited) > 0 {
+		lines = append(lines, usageLine{"waits a minute", strings.Join(waited, "; ")})
+	}
+	if u.Disk.Bytes > 0 {
+		return append(lines, usageLine{"disk", strings.TrimSuffix(u.Disk.String()+"; it "+u.Disk.Volatile, "; it ")})
+	}
+	if u.unbilled {
+		return lines
+	}
+	return append(lines, u.billLines()...)
+}
+
+// notReported takes the place of a rate.
+const notReported = "not known: no process has reported yet"
+
+func (u *Usage) metastoreLines(metastore string) []usageLine {
+	var holds []string
 	for _, r := range u.Rows {
-		holds = append(holds, fmt.Sprintf("%s %s (%s)", r.Kind, Bytes(r.Bytes), count(r.Rows, "row", "rows")))
+		holds = append(holds, fmt.Sprintf("%s %s (%s)", r.noun(), Bytes(r.Bytes), count(r.Rows, "row", "rows")))
 	}
 	name, holdsName, rest := etcdName, "etcd holds", "history and other "
 	switch metastore {
@@ -306,11 +336,6 @@ func (u *Usage) lines(metastore string) []usageLine {
 	if u.Estimated {
 		holds = append(holds, "all estimated from a sample")
 	}
-	for _, kind := range slices.Sorted(maps.Keys(u.averaged)) {
-		if rate := u.averaged[kind]; rate >= .05 {
-			requests = append(requests, fmt.Sprintf("%s %.1f/s", strings.ToUpper(kind), rate))
-		}
-	}
 	history := "never compacted"
 	if u.Compacted {
 		history = "compacted"
@@ -318,12 +343,10 @@ func (u *Usage) lines(metastore string) []usageLine {
 			history += ", but not in the last " + human.Rounded(u.Uncompacted).String()
 		}
 	}
-	growth, s3 := "none above the peak of the last hour", cmp.Or(strings.Join(requests, ", "), "none")
-	cost := u.costLine()
+	growth := "none above the peak of the last hour"
 	switch {
 	case u.Reports == 0:
-		growth = "not known: no process has reported yet"
-		s3 = growth
+		growth = notReported
 	case u.Growth > 0:
 		if growth = Bytes(u.Growth*3600).String() + " an hour"; u.FullIn > 0 && u.space().Reaches(core.RewriteSooner) { // See problems.
 			growth += fmt.Sprintf("; at this rate too full for appends (%d%%) in %s", core.RefuseAppends, human.Rounded(u.FullIn))
@@ -333,20 +356,22 @@ func (u *Usage) lines(metastore string) []usageLine {
 	if metastore != pebbleName { // It keeps only the revisions that are being read, and its quota does not count them.
 		lines = append(lines, usageLine{name + " history", count(u.Revisions, "revision", "revisions") + ", " + history})
 	}
-	lines = append(lines, usageLine{name + " growth", growth})
-	if u.MetastoreDisk.Bytes > 0 {
-		lines = append(lines, usageLine{name + " disk", u.MetastoreDisk.String()})
+	return append(lines, usageLine{name + " growth", growth})
+}
+
+// billLines says which requests the buckets get, and what they cost.
+func (u *Usage) billLines() []usageLine {
+	var requests []string
+	for _, kind := range slices.Sorted(maps.Keys(u.averaged)) {
+		if rate := u.averaged[kind]; rate >= .05 {
+			requests = append(requests, fmt.Sprintf("%s %.1f/s", strings.ToUpper(kind), rate))
+		}
 	}
-	if waited := u.Waits.Waits(); len(waited) > 0 {
-		lines = append(lines, usageLine{"waits a minute", strings.Join(waited, "; ")})
+	s3 := cmp.Or(strings.Join(requests, ", "), "none")
+	if u.Reports == 0 {
+		s3 = notReported
 	}
-	if u.Disk.Bytes > 0 {
-		return append(lines, usageLine{"disk", strings.TrimSuffix(u.Disk.String()+"; it "+u.Disk.Volatile, "; it ")})
-	}
-	if u.unbilled {
-		return lines
-	}
-	lines = append(lines, usageLine{"rewrites", u.Rewrites.line()}, usageLine{"S3 requests", s3}, usageLine{"S3 cost", cost})
+	lines := []usageLine{{"compaction", u.Rewrites.line()}, {"S3 requests", s3}, {"S3 cost", u.costLine()}}
 	if u.observed >= costKnownAfter && u.bill != (store.Bill{}) {
 		lines = append(lines, usageLine{"of that, for", u.purposesLine()})
 	}

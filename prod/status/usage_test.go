@@ -18,7 +18,7 @@ func TestUsageProblems(t *testing.T) {
 	}{
 		{400, 300, usage.Report{Growth: 1}, ""},
 		{600, 300, usage.Report{}, ""},
-		{600, 300, usage.Report{Growth: 1}, "60% of its quota, mostly for spans, and at this rate appends are refused in 3m20s: run more auditors"},
+		{600, 300, usage.Report{Growth: 1}, "60% of its quota, mostly for uncompacted appends, and at this rate appends are refused in 3m20s: run more auditors"},
 		{760, 10, usage.Report{Uncompacted: 30 * minute}, "mostly for history, and new streams are refused: compact"},
 		{760, 10, usage.Report{Uncompacted: 2 * minute}, "mostly for history or partly empty pages, and new streams are refused: run etcdctl defrag"},
 		{800, 600, usage.Report{}, "appends and new streams are refused"},
@@ -38,7 +38,7 @@ func TestGrowthIsProjectedOnlyFromHalfOfTheQuota(t *testing.T) {
 	for inUse, projected := range map[int64]bool{400: false, 600: true} {
 		u := usageOf([]meta.Member{{InUse: inUse, Quota: 1000}}, []usage.Report{{Observed: minute, Growth: 1}}, 0)
 		u.Revisions = 1
-		lines := fmt.Sprint(u.lines(pebbleName))
+		lines := fmt.Sprint(u.metastoreLines(pebbleName))
 		if !strings.Contains(lines, "an hour") || strings.Contains(lines, "too full for appends") != projected {
 			t.Errorf("with %d of 1000 bytes in use, status says %s", inUse, lines)
 		}

@@ -29,7 +29,7 @@ func TestStatusNamesWhatClientsWaitFor(t *testing.T) {
 		if got := u.problems(&Config{}); !slices.Equal(got, []string{problem}) {
 			t.Errorf("the problems are %q", got)
 		}
-		if got := u.lines(etcdName); !slices.Contains(got, usageLine{"waits a minute", "2 for memory for uploads, 1s on average (--memory-mib)"}) {
+		if got := (&Status{Usage: u}).usageLines(); !slices.Contains(got, usageLine{"waits a minute", "2 for memory for uploads, 1s on average (--memory-mib)"}) {
 			t.Errorf("the lines are %q", got)
 		}
 	})

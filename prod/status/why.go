@@ -33,6 +33,15 @@ type Explanation struct {
 	Erasure *s2.Erasure `json:"erasure,omitempty"` // only for a question about one
 }
 
+// nouns are the words for people, for those values of Explanation.Kind that are the specification's.
+var nouns = map[string]string{"slot": "shared object", "star": "server", "marker": "task", unknownKind: "stream, server or object"}
+
+// unknownKind is the kind of a name that matches nothing.
+const unknownKind = "stream, star or object"
+
+// Noun is the kind in a text for people.
+func (e Explanation) Noun() string { return cmp.Or(nouns[e.Kind], e.Kind) }
+
 // Fact is one piece of evidence. At is when it became true, or will; 0: no time is known.
 type Fact struct {
 	At   core.Ms `json:"time_ms,omitempty"`
@@ -172,9 +181,9 @@ func decoded[T any](ctx context.Context, o *Overview, key string, decode func(st
 
 // reasons says why each duty deletes.
 var reasons = [keys.Queues]string{
-	keys.Settle:    "a star had begun to write it, and ended before it acknowledged any of it: no record was lost",
-	keys.Reap:      "no stream named it any more, at two checks with a read grace between them",
-	keys.TrimCheck: "all of its records had been rewritten into objects of their streams, at least a read grace before",
+	keys.Settle:    "a server had begun to write it, and stopped before it acknowledged any of it: no record was lost",
+	keys.Reap:      "no stream needed it any more, at two checks that were one undo window apart",
+	keys.TrimCheck: "all of its records had been compacted, at least one undo window before",
 	keys.Orphan:    "it was written, and never came into use",
 	keys.Teardown:  "the stream had been deleted",
 }
@@ -195,7 +204,7 @@ func (o *Overview) tellDeletion(ctx context.Context, e *Explanation, key string)
 		for _, r := range all[i].Keys {
 			if r.Has(key) {
 				e.is("deleted")
-				e.tell(all[i].At, "deleted by the duty %s of auditor %s: %s", all[i].Duty, all[i].Auditor, reasonOf(all[i].Duty))
+				e.tell(all[i].At, "deleted by the background job %s of auditor %s: %s", all[i].Duty, all[i].Auditor, reasonOf(all[i].Duty))
 				return nil
 			}
 		}
@@ -215,7 +224,7 @@ func tellReach(e *Explanation, begins core.Ms) {
 
 // Print writes the explanation for people.
 func (e *Explanation) Print(to io.Writer) error {
-	_, _ = fmt.Fprintf(to, "%s %s: %s\n", e.Kind, human.Quote(e.Name), human.EscapeLine(e.State))
+	_, _ = fmt.Fprintf(to, "%s %s: %s\n", e.Noun(), human.Quote(e.Name), human.EscapeLine(e.State))
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	for _, f := range e.Facts {
 		at := ""

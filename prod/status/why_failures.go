@@ -41,10 +41,10 @@ func (f *failures) note(due keys.Due, row core.Row) {
 
 func (f *failures) lines() (all []string) {
 	for _, work := range f.named {
-		all = append(all, fmt.Sprintf("the duty %s has failed %s at %s, and tries again: the auditors' logs say why", work.Queue, work.often(), target(&work.Due)))
+		all = append(all, fmt.Sprintf("the background job %s has failed %s at %s, and tries again: the auditors' logs say why", work.Queue, work.often(), target(&work.Due)))
 	}
 	if f.more > 0 {
-		all = append(all, "the duties have also failed at "+count(f.more, "other place", "other places"))
+		all = append(all, "background jobs have also failed at "+count(f.more, "other place", "other places"))
 	}
 	return all
 }
@@ -118,7 +118,7 @@ func (o *Overview) tellObjectFailures(ctx context.Context, e *Explanation, k *ke
 		}
 	}
 	if i := slices.IndexFunc(f.named, func(work failedWork) bool { return work.Queue != keys.GC }); i >= 0 {
-		e.is("no ref names it, and its deletion has failed %s", f.named[i].often())
+		e.is("no stream needs it, and its deletion has failed %s", f.named[i].often())
 	}
 	f.tell(e)
 	return nil
@@ -132,7 +132,7 @@ func (o *Overview) tellSlotFailures(ctx context.Context, e *Explanation, id chai
 	case slot < c.trim.Rewritten:
 		err = o.failuresAtChain(ctx, &f, keys.TrimCheck, id)
 		if len(f.named) > 0 {
-			e.is("garbage: the deletion of its chain's slots has failed %s", f.named[0].often())
+			e.is("garbage: the deletion of its server's shared objects has failed %s", f.named[0].often())
 		}
 	case slot < c.head.Checkpoint:
 		err = o.failuresAtSlots(ctx, &f, id, map[uint64]bool{slot: true})

@@ -86,7 +86,7 @@ const erased = "no byte of it is left in the cluster's objects. Copies, and a bu
 
 // whyGoneStream explains a stream that has no name any more.
 func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation, error) {
-	e := Explanation{Kind: "stream, star or object", Name: what}
+	e := Explanation{Kind: unknownKind, Name: what}
 	var means []string
 	for _, a := range addresses(what) {
 		means = append(means, a[0]+"/"+a[1])
@@ -97,7 +97,7 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 	}
 	if gone == nil {
 		e.State = "there is nothing of this name"
-		e.tell(0, "give a basin, basin/stream, basin/stream@number, the key of an object, a star, or a marker as %s prints it",
+		e.tell(0, "give a basin, basin/stream, basin/stream@number, the key of an object, a server's name, or a task as %s prints it",
 			o.Spell.Command("nova parked ls"))
 		e.tell(0, "this confirms no erasure: the bytes of a deleted stream can outlast its entry in the audit logs. "+
 			"To prove one, run the command that its deletion has printed")
@@ -111,7 +111,7 @@ func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation,
 		}
 		e.tell(s.deletedAt, "it was deleted %s", deletedBy(s.byClient))
 		if s.marker != "" {
-			e.tell(s.at, "the duty teardown goes on to remove its rows: marker %s", s.marker)
+			e.tell(s.at, "the background job teardown goes on to remove its rows: task %s", s.marker)
 		} else {
 			e.tell(s.at, "nothing of it was left in the metastore")
 		}

@@ -47,17 +47,17 @@ func (o *Overview) whyMarker(ctx context.Context, key string) (Explanation, erro
 	if err != nil {
 		return e, err
 	}
-	e.tell(0, "it brings the duty %s, which %s, to %s", due.Queue, abouts[due.Queue], target(&due))
+	e.tell(0, "it is a task of the background job %s, which %s. It concerns %s", due.Queue, abouts[due.Queue], target(&due))
 	if !stands {
 		if !e.Found {
-			e.State = "gone: its work is done, or the marker was rescheduled"
+			e.State = "gone: its work is done, or the task was rescheduled"
 		}
 		return e, nil
 	}
 	at, times := o.ripe(&due, row)
 	now := cluster.WallClock()
 	if at <= now {
-		e.is("due since %s", human.Rounded(now-at))
+		e.is("due for %s", human.Rounded(now-at))
 	} else {
 		e.is("waits: due %s", When(at, now))
 	}
@@ -93,9 +93,9 @@ func (o *Overview) ripe(k *keys.Due, row core.Row) (at core.Ms, times int) {
 func target(k *keys.Due) string {
 	switch k.Queue {
 	case keys.Settle, keys.TrimCheck:
-		return fmt.Sprintf("epoch %d of star %s", k.Epoch, k.Star)
+		return fmt.Sprintf("write-ahead log %d of server %s", k.Epoch, k.Star)
 	case keys.Denorm:
-		return fmt.Sprintf("the slots from %d on of star %s, epoch %d", k.Slot, k.Star, k.Epoch)
+		return fmt.Sprintf("the shared objects from number %d on of server %s, write-ahead log %d", k.Slot, k.Star, k.Epoch)
 	case keys.Teardown, keys.Retention:
 		stream, kind := k.Retention()
 		return fmt.Sprintf(map[keys.RetentionKind]string{

@@ -37,24 +37,24 @@ func (o *Overview) whySlot(ctx context.Context, star string, epoch, slot uint64)
 		if err := o.tellDeletion(ctx, &e, key); err != nil {
 			return e, err
 		}
-		return e, o.tellAbsent(ctx, &e, "gone: there is no such chain (any more)")
+		return e, o.tellAbsent(ctx, &e, "gone: its write-ahead log does not exist (any more)")
 	case slot < c.trim.Trimmed:
 		e.is("deleted")
-		e.tell(0, "all slots of this chain below %d are deleted", c.trim.Trimmed)
+		e.tell(0, "all shared objects of this write-ahead log below number %d are deleted", c.trim.Trimmed)
 		return e, o.tellDeletion(ctx, &e, key)
 	case c.head.State != format.ChainOpen && slot >= c.head.Cut:
-		e.is("garbage: it never counted")
-		e.tell(c.head.CutAt, "the chain was ended at slot %d. Slots from there on were never acknowledged, unless the buckets have lost that one", c.head.Cut)
+		e.is("garbage: it lies past the end of its write-ahead log")
+		e.tell(c.head.CutAt, "the log was ended before shared object %d. The objects from there on were never acknowledged, unless the buckets have lost the first of them", c.head.Cut)
 		if c.head.State == format.ChainSwept {
-			e.tell(c.head.SweptAt+o.Dials.InProduction().KeepDropped, "the duty settle deletes it. "+
-				"An intact slot stays until then, and %s lists it",
+			e.tell(c.head.SweptAt+o.Dials.InProduction().KeepDropped, "the background job settle deletes it. "+
+				"An intact object stays until then, and %s lists it",
 				o.Spell.Command("nova lost ls --dropped"))
 		}
-		e.watched("marker", "the marker that brings the duty settle to its chain", 0, 0)
+		e.watched("marker", "the task of the job settle for its write-ahead log", 0, 0)
 	case slot >= c.head.Checkpoint:
-		e.is("in use, if it exists: the star has not absorbed it yet")
-		e.tell(0, "slots of this chain are absorbed up to %d", c.head.Checkpoint)
-		e.watched("marker", "the marker that brings the duty settle to its chain", 0, 0)
+		e.is("in use, if it exists: the server has not indexed it yet")
+		e.tell(0, "the shared objects of this write-ahead log below number %d are indexed", c.head.Checkpoint)
+		e.watched("marker", "the task of the job settle for its write-ahead log", 0, 0)
 	default:
 		if err := o.whyAbsorbed(ctx, &e, c, star, epoch, slot); err != nil {
 			return e, err
@@ -142,15 +142,15 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 	switch {
 	case marker == "" && slot < c.trim.Rewritten && c.trim.RewrittenAt == format.DeletionBegun:
 		e.is("garbage: it is being deleted")
-		e.tell(0, "the duty trimcheck is deleting the slots below %d, and has reached slot %d", c.trim.Rewritten, c.trim.Trimmed)
-		e.watched("marker", "the marker of the trim-check", 0, 0)
+		e.tell(0, "the background job trimcheck is deleting the shared objects below number %d, and has reached number %d", c.trim.Rewritten, c.trim.Trimmed)
+		e.watched("marker", "the task of the job trimcheck", 0, 0)
 	case marker == "" && slot < c.trim.Rewritten:
 		o.tellFloor(ctx, e, keys.ChainTrim(star, epoch), c.trim.RewrittenAt+grace)
 		e.is("garbage: it goes %s", When(c.trim.RewrittenAt+grace, now))
-		e.tell(c.trim.RewrittenAt, "all of its records were found to be in objects of their own streams")
-		e.tell(c.trim.RewrittenAt+grace, "the duty trimcheck deletes it: readers may still use it until then")
-		e.watched("ref", "refs of its streams", 0, c.trim.RewrittenAt)
-		e.watched("marker", "the marker of its batch, and then that of the trim-check", 0, 0)
+		e.tell(c.trim.RewrittenAt, "all of its records were found to be compacted")
+		e.tell(c.trim.RewrittenAt+grace, "the background job trimcheck deletes it: readers may still use it until then")
+		e.watched("ref", "index entries of its streams", 0, c.trim.RewrittenAt)
+		e.watched("marker", "the task that compacts it, and then the task that deletes it", 0, 0)
 		e.goes(c.trim.RewrittenAt + grace)
 	case marker == "":
 		end, err := o.endOfDead(ctx, chainID{star, epoch}, c)
@@ -158,35 +158,35 @@ func (o *Overview) whyAbsorbed(ctx context.Context, e *Explanation, c *chain, st
 			return err
 		}
 		if slot >= end {
-			e.is("garbage: it goes when slot %d of its chain has gone", end)
-			e.tell(0, "all of its records are in objects of their own streams. Slots go in their order, "+
-				"and slot %d still waits for its rewrite: %s %s",
+			e.is("garbage: it goes when shared object %d of its write-ahead log has gone", end)
+			e.tell(0, "all of its records are compacted. Shared objects are deleted in the order in which they were written, "+
+				"and number %d still waits for compaction: %s %s",
 				end, o.Spell.Command("nova why"), remedy.Argument(keys.Slot(star, epoch, end)))
-			e.watched("ref", "refs of its streams", 0, now)
-			e.watched("marker", "the marker of its batch, and then that of the trim-check", 0, 0)
+			e.watched("ref", "index entries of its streams", 0, now)
+			e.watched("marker", "the task that compacts it, and then the task that deletes it", 0, 0)
 			return nil
 		}
 		e.is("garbage: it goes in %s at the latest", human.Rounded(2*grace))
-		e.tell(0, "all of its records are in objects of their own streams. The next trim-check notes that, and one read grace of %s later the slot is deleted", human.Rounded(grace))
-		e.watched("ref", "refs of its streams", 0, now)
-		e.watched("marker", "the marker of its batch, and then that of the trim-check", 0, 0)
+		e.tell(0, "all of its records are compacted. The background job trimcheck notes that next, and deletes the object one undo window (%s) later", human.Rounded(grace))
+		e.watched("ref", "index entries of its streams", 0, now)
+		e.watched("marker", "the task that compacts it, and then the task that deletes it", 0, 0)
 		e.goes(now + 2*grace)
 	case batch.Parked:
-		e.is("in use, and its rewrite failed for good")
-		e.tell(0, "marker %s is parked: %s %s", marker, o.Spell.Command("nova why"), remedy.Argument("park/denorm/"+marker))
-		e.watched("ref", "refs of its streams", batch.Birth, 0)
+		e.is("in use, and its compaction failed for good")
+		e.tell(0, "task %s is parked: %s %s", marker, o.Spell.Command("nova why"), remedy.Argument("park/denorm/"+marker))
+		e.watched("ref", "index entries of its streams", batch.Birth, 0)
 		e.watched("marker", marker, 0, 0)
 	case batch.Missing != 0:
-		e.is("in use, and slots of its batch are missing or damaged")
-		e.tell(batch.Missing, "slots of the same batch are in no store, or damaged: %s names them. They are looked for again %s",
+		e.is("in use, and its compaction waits for missing or damaged shared objects")
+		e.tell(batch.Missing, "shared objects that are compacted together with it are missing or damaged in every store: %s names them. They are looked for again %s",
 			o.Spell.Command("nova lost ls"), When(batch.Ready, now))
-		e.watched("ref", "refs of its streams", batch.Birth, 0)
+		e.watched("ref", "index entries of its streams", batch.Birth, 0)
 		e.watched("marker", marker, 0, 0)
 	default:
-		e.is("in use: its records wait for their rewrite, %s", When(batch.Ready, now))
-		e.tell(batch.Birth, "its records got their refs: streams read them here")
-		e.tell(batch.Ready, "the duty denorm rewrites them into objects of their own streams. Then the slot goes, one read grace of %s later", human.Rounded(grace))
-		e.watched("ref", "refs of its streams", batch.Birth, max(batch.Ready, now))
+		e.is("in use: its records wait for compaction, which is due %s", When(batch.Ready, now))
+		e.tell(batch.Birth, "its records were indexed: readers find them in this object")
+		e.tell(batch.Ready, "the background job denorm compacts them into objects of their own streams. The shared object is deleted one undo window (%s) later", human.Rounded(grace))
+		e.watched("ref", "index entries of its streams", batch.Birth, max(batch.Ready, now))
 		e.watched("marker", marker, 0, 0)
 		e.goes(max(batch.Ready, now) + grace)
 	}
@@ -211,7 +211,7 @@ func (o *Overview) tellStray(ctx context.Context, e *Explanation, key string) (s
 	}
 	if stands {
 		e.is("it exists, and the metastore knows nothing of it: do not delete it by hand")
-		e.tell(0, "was the metastore set back, or is this another copy of it? %s says more", o.Spell.Command("nova verify"))
+		e.tell(0, "was the metastore rolled back, or is this another copy of it? %s says more", o.Spell.Command("nova verify"))
 		if _, err := keys.ParseSettled(key); err == nil {
 			e.tell(0, "if not, it has leaked: %s has it deleted, unless it is an only copy. %s says which",
 				o.Spell.Command("nova reclaim"), o.Spell.Command("nova reclaim --dry-run"))
@@ -272,7 +272,7 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 		e.is("in use: %s reads its records %d to %d there", stream, max(x.First, x.LiveFrom), x.End()-1)
 		e.watched("ref", r.Key, 0, 0)
 		if x.LiveFrom > x.First {
-			e.tell(0, "its records below %d are dead. If it still has them, it is rewritten within %s of a trim, or once half of it and %s are dead",
+			e.tell(0, "its records below %d are dead. If it still has them, it is compacted again within %s of a trim, or once half of it and %s are dead",
 				x.LiveFrom, human.Rounded(o.Dials.GCEvery), Bytes(o.Dials.GCMinDead))
 		}
 		return errEnough
@@ -281,7 +281,7 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 		return e, err
 	}
 	if !e.Found {
-		e.tell(0, "no ref of the stream names it")
+		e.tell(0, "the stream's index does not name it")
 	}
 	if err := o.tellObjectFailures(ctx, &e, &k); err != nil {
 		return e, err
@@ -302,7 +302,7 @@ func (o *Overview) whySettled(ctx context.Context, k keys.Settled) (Explanation,
 			return e, err
 		}
 		if e.State == "" {
-			if err := o.tellAbsent(ctx, &e, "gone, or it never was: nothing watches it"); err != nil {
+			if err := o.tellAbsent(ctx, &e, "gone, or it never existed: no index entry and no task names it"); err != nil {
 				return e, err
 			}
 		}
@@ -326,16 +326,16 @@ func (o *Overview) tellWatchers(ctx context.Context, e *Explanation, k *keys.Set
 			if x.Condemned && !e.Found {
 				o.tellFloor(ctx, e, key, at)
 			}
-			e.is("being written, or left over: the duty orphan judges it %s", When(at, now))
+			e.is("being written, or left over: the background job orphan checks it %s", When(at, now))
 			if x.Birth == 0 {
-				e.tell(x.JudgedAt, "nova reclaim or the late sweep found that nothing watched it. A second look deletes it if no ref names it: marker %s", key)
+				e.tell(x.JudgedAt, "nova reclaim or the search for late writes found that nothing would ever delete it. A second check deletes it unless the index names it: task %s", key)
 			} else {
-				e.tell(x.Birth, "a rewrite announced that it would write it: marker %s", key)
+				e.tell(x.Birth, "a compaction announced that it would write this object: task %s", key)
 			}
 			if x.Condemned && x.Birth != 0 {
-				e.tell(x.JudgedAt, "it did not come into use in time. A second look decides, and deletes it if no ref names it")
+				e.tell(x.JudgedAt, "it did not come into use in time. A second check deletes it unless the index names it")
 			}
-			e.tell(at, "the duty orphan checks it")
+			e.tell(at, "the background job orphan checks it")
 			e.watched("intent", key, x.Birth, 0)
 			break
 		}
@@ -367,7 +367,7 @@ func (o *Overview) tellWatchers(ctx context.Context, e *Explanation, k *keys.Set
 		if _, marker, err := keys.ParsePark(r.Key); err == nil {
 			if due, err := keys.ParseDue(marker); err == nil && due.Object == k.Key() {
 				found = true
-				e.is("watched by a marker that failed for good")
+				e.is("it waits for a task that failed for good")
 				e.tell(0, "%s %s says why", o.Spell.Command("nova why"), remedy.Argument(r.Key))
 			}
 		}
@@ -388,19 +388,19 @@ func (o *Overview) tellReap(e *Explanation, due *keys.Due, m *format.ReapMarker,
 		} else {
 			e.is("mostly dead")
 		}
-		e.tell(max(m.NotBefore, now), "%s of it are dead: the duty gc moves out what is alive, and the object goes two read graces later: marker %s", Bytes(m.Dead), key)
+		e.tell(max(m.NotBefore, now), "%s of it are dead: the background job gc compacts the live records, and the object is deleted two undo windows later: task %s", Bytes(m.Dead), key)
 	case m.Confirmed:
 		e.is("dead: it goes %s", When(due.At, now))
-		e.tell(due.At-grace, "a look found that no ref names any of it")
-		e.tell(due.At, "the duty reap checks again, and deletes it: marker %s", key)
-		e.watched("ref", "a ref that went", 0, due.At-grace)
+		e.tell(due.At-grace, "a check found that the index names no part of it")
+		e.tell(due.At, "the background job reap checks again, and deletes it: task %s", key)
+		e.watched("ref", "an index entry that was removed", 0, due.At-grace)
 		e.goes(due.At)
 	default:
 		e.is("dead, it seems: it goes %s at the earliest", When(due.At+grace, now))
-		e.tell(due.At-grace, "a ref that named it went, about then")
-		e.tell(due.At, "the duty reap checks whether anything of it is alive: marker %s", key)
-		e.tell(due.At+grace, "if nothing is, it is deleted")
-		e.watched("ref", "a ref that went", 0, due.At-grace)
+		e.tell(due.At-grace, "an index entry that named it was removed at about this time")
+		e.tell(due.At, "the background job reap checks whether any of its records is alive: task %s", key)
+		e.tell(due.At+grace, "if none is, the object is deleted")
+		e.watched("ref", "an index entry that was removed", 0, due.At-grace)
 		e.goes(due.At + grace)
 	}
 }

@@ -66,9 +66,9 @@ func (o *Overview) whyStream(ctx context.Context, what string) (Explanation, err
 	if star, err := o.leader(ctx, id); err != nil {
 		return e, err
 	} else if star != "" {
-		e.tell(0, "star %s leads it, and takes its records", star)
+		e.tell(0, "server %s takes its appends", star)
 	} else {
-		e.tell(0, "no star leads it now: the next append or read finds one")
+		e.tell(0, "no server has it open now: the next append or read opens it")
 	}
 	if _, err := o.tellDamage(ctx, &e, id, func(*admin.MissingRange) bool { return true }); err != nil {
 		return e, err
@@ -86,7 +86,7 @@ func (o *Overview) whyBasin(ctx context.Context, what string) (Explanation, erro
 	e.tell(b.Birth, "it was created")
 	if b.DeletedAt != 0 {
 		e.is("being deleted")
-		e.tell(b.DeletedAt, "a client deleted it: the stars delete its streams, and then its name is free")
+		e.tell(b.DeletedAt, "a client deleted it: its streams are being deleted, and then its name is free")
 	}
 	if b.DeletedAt == 0 && unfinished.In(b.Request) != "" {
 		e.tell(0, "%s", o.closedLine(Closed{Basin: e.Name}))
@@ -173,7 +173,7 @@ func (o *Overview) tellRecords(ctx context.Context, e *Explanation, id uint64, s
 	if !exact {
 		more = ", and more"
 	}
-	e.tell(0, "it has %s in %s of its own, and %s in slots, to be rewritten%s", Bytes(settled), count(objects, "object", "objects"), Bytes(inSlots), more)
+	e.tell(0, "it has %s in %s, and %s in shared objects, to be compacted%s", Bytes(settled), count(objects, "compacted object", "compacted objects"), Bytes(inSlots), more)
 	if lost > 0 {
 		e.tell(0, "%s lost, as an operator accepted", count(lost, "record is", "records are"))
 	}
@@ -182,7 +182,7 @@ func (o *Overview) tellRecords(ctx context.Context, e *Explanation, id uint64, s
 	}
 	w, found, err := decoded(ctx, o, keys.Writer(id), format.DecodeWriter)
 	if err == nil && found {
-		e.tell(0, "the next record after those that are absorbed has number %d; newer ones may be in chain %s, epoch %d", w.End, w.Star, w.Epoch)
+		e.tell(0, "its records below number %d are indexed; newer ones may be with server %s, in write-ahead log %d", w.End, w.Star, w.Epoch)
 	}
 	return err
 }
@@ -207,8 +207,8 @@ func (o *Overview) whyRecord(ctx context.Context, what string, seq uint64) (Expl
 	}
 	switch {
 	case seq >= w.End:
-		e.State = "not absorbed yet, or never written"
-		e.tell(0, "the records below %d are absorbed. Newer ones may be in chain %s, epoch %d, until its star absorbs them, which takes up to five seconds, or up to a minute under load", w.End, w.Star, w.Epoch)
+		e.State = "not indexed yet, or never written"
+		e.tell(0, "the records below %d are indexed. Newer ones may be with server %s, in write-ahead log %d, until it indexes them, which takes up to five seconds, or up to a minute under load", w.End, w.Star, w.Epoch)
 		return e, nil
 	case seq < mark:
 		s, _, err := decoded(ctx, o, keys.Stream(id), format.DecodeStream)
@@ -271,10 +271,10 @@ func (o *Overview) tellPlace(ctx context.Context, e *Explanation, id, seq uint64
 		return err
 	}
 	if in.Name == "" {
-		e.tell(0, "no ref covers it any more: %s lists which objects went, and why", o.Spell.Command("nova deletions"))
+		e.tell(0, "the index has no entry for it any more: %s lists which objects went, and why", o.Spell.Command("nova deletions"))
 		return nil
 	}
-	e.tell(0, "it is in %s %s: %s", in.Kind, in.Name, in.State)
+	e.tell(0, "it is in %s %s: %s", in.Noun(), in.Name, in.State)
 	e.Facts, e.Life = append(e.Facts, in.Facts...), in.Life
 	return nil
 }
@@ -294,7 +294,7 @@ func (o *Overview) whyStar(ctx context.Context, name string) (Explanation, error
 		case n.Kind == "auditor" && (n.Name == name || strings.HasPrefix(n.Name, name+"-")):
 			e.Kind = "auditor"
 			e.is("%s", n.State)
-			e.tell(0, "process %s: %s says which shards of the duties it holds", n.Name, o.Spell.Command("nova status"))
+			e.tell(0, "process %s: %s says which share of the background jobs it holds", n.Name, o.Spell.Command("nova status"))
 		}
 	}
 	if star == nil {
@@ -309,28 +309,28 @@ func (o *Overview) whyStar(ctx context.Context, name string) (Explanation, error
 		c := all[id]
 		switch c.head.State {
 		case format.ChainOpen:
-			e.tell(c.consts.Birth, "began epoch %d of class %s: %s absorbed, %d of them deleted", id.epoch, c.consts.Class, count(int64(c.head.Checkpoint), "slot", "slots"), c.trim.Trimmed)
+			e.tell(c.consts.Birth, "it began write-ahead log %d, of class %s: %s indexed, %d of them deleted", id.epoch, c.consts.Class, count(int64(c.head.Checkpoint), "shared object", "shared objects"), c.trim.Trimmed)
 			if !star.Alive {
 				at, err := o.settledAt(ctx, id)
 				if err != nil {
 					return e, err
 				}
-				e.tell(at, "the duty settle ends epoch %d, since the star is gone", id.epoch)
+				e.tell(at, "the background job settle ends write-ahead log %d, since the server is gone", id.epoch)
 			}
 		case format.ChainSettled:
 			if c.trim.Trimmed < c.head.Cut {
-				e.tell(c.head.SweptAt, "epoch %d ended: %s of it wait to be rewritten or deleted", id.epoch, count(int64(c.head.Cut-c.trim.Trimmed), "slot", "slots"))
+				e.tell(c.head.SweptAt, "write-ahead log %d ended, and has %s left to compact or delete", id.epoch, count(int64(c.head.Cut-c.trim.Trimmed), "shared object", "shared objects"))
 			}
 		case format.ChainSwept:
-			e.tell(c.head.CutAt, "epoch %d ended at slot %d. The duty settle deletes what lies behind that, "+
-				"and first keeps intact slots for a day: %s",
+			e.tell(c.head.CutAt, "write-ahead log %d ended before shared object %d. The background job settle deletes the objects from there on, "+
+				"but keeps intact ones for a day: %s",
 				id.epoch, c.head.Cut, o.Spell.Command("nova lost ls --dropped"))
 		default:
-			e.tell(c.head.CutAt, "epoch %d is being ended by the duty settle, which absorbs what was acknowledged", id.epoch)
+			e.tell(c.head.CutAt, "write-ahead log %d is being ended by the background job settle, which indexes what was acknowledged", id.epoch)
 		}
 	}
 	if star.State == "dead" && star.Unsettled == 0 && star.ToTrim == 0 && !isOfServe(name) {
-		e.tell(0, "nothing of it is left to do. %s --star %s removes what names it",
+		e.tell(0, "nothing of it is left to do. %s --star %s removes it from the metastore",
 			o.Spell.Command("nova node decommission"), remedy.ShellWord(name))
 	}
 	return e, nil

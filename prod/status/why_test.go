@@ -75,12 +75,12 @@ func testWhyThroughTheLifeOfARecord(t *testing.T) {
 	id := b.append("n", "one", "two")
 	o := b.open()
 	before := b.newest()
-	e := b.why(o, "b/n@1", "in use: its records wait for their rewrite")
+	e := b.why(o, "b/n@1", "in use: its records wait for compaction")
 	slot := found(t, &e, "chain/")
 	b.why(o, slot, "records 1 to 1 of b/n were written into it")
-	b.why(o, "b/n", "no star leads it now")
+	b.why(o, "b/n", "no server has it open now")
 	b.why(o, "b/n@2", "never written")
-	b.why(o, "s1", "the duty settle ends epoch")
+	b.why(o, "s1", "the background job settle ends write-ahead log")
 	b.why(o, "b/other", "there is nothing of this name")
 	if now := b.newest(); now != before {
 		t.Errorf("to explain wrote something: revision %d, and %d before", now, before)
@@ -95,11 +95,11 @@ func testWhyThroughTheLifeOfARecord(t *testing.T) {
 	s, err := star.NewSession(b.cluster, nil)
 	b.must(err)
 	b.must(s.Delete(b.ctx, id))
-	e = b.why(o, object, "the duty reap checks")
-	b.why(o, found(t, &e, "due/reap/"), "it brings the duty reap, which deletes objects that no stream names, to object "+object)
+	e = b.why(o, object, "the background job reap checks")
+	b.why(o, found(t, &e, "due/reap/"), "it is a task of the background job reap, which deletes compacted objects that no stream needs. It concerns object "+object)
 	b.why(o, "b/n", "stream b/n: gone")
-	b.why(o, slot, "deleted by the duty trimcheck of auditor a")
-	b.why(o, object, "deleted by the duty reap of auditor a")
+	b.why(o, slot, "deleted by the background job trimcheck of auditor a")
+	b.why(o, object, "deleted by the background job reap of auditor a")
 	b.must(a.Close(b.ctx))
 	b.must(s.Close(b.ctx))
 
@@ -147,15 +147,15 @@ func testWhyOfMarkers(t *testing.T) {
 		{gc, "its work failed 3 times"},
 		{object, "mostly dead"},
 		{partlyDead, "within 24h of a trim, or once half of it and 64"},
-		{"s/1/5", "are in no store"},
-		{keys.Slot("s", 1, 9), "the star has not absorbed it yet"},
+		{"s/1/5", "are missing or damaged in every store"},
+		{keys.Slot("s", 1, 9), "the server has not indexed it yet"},
 		{keys.Slot("s", 1, 2), "garbage: it goes in"},
-		{keys.Slot("s", 1, 6), "it goes when slot 4 of its chain has gone"},
+		{keys.Slot("s", 1, 6), "it goes when shared object 4 of its write-ahead log has gone"},
 		{strings.Repeat("0f", 16) + "/" + keys.Slot("s", 1, 2), "another cluster's, which shares the bucket: never delete it"},
 		{b.cluster.Identity().ID + "/nova/cluster", "never delete it"},
 		{keys.Slot("lost", 7, 3), "the metastore knows nothing of it: do not delete it by hand"},
-		{keys.Slot("lost", 7, 4), "gone: there is no such chain"},
-		{batch, "the slots from 4 on of star s, epoch 1"},
+		{keys.Slot("lost", 7, 4), "gone: its write-ahead log does not exist"},
+		{batch, "the shared objects from number 4 on of server s, write-ahead log 1"},
 	} {
 		e, err := o.Why(b.ctx, c.what)
 		if err != nil || !strings.Contains(text(&e), c.want) {
@@ -163,7 +163,7 @@ func testWhyOfMarkers(t *testing.T) {
 		}
 	}
 	s := StatusOf(b.ctx, b.config)
-	reasonWith(t, &s, "1 slot is missing in every store")
+	reasonWith(t, &s, "1 shared object is missing in every store")
 	if g := s.Space.Garbage; len(g) == 0 || g[0].Objects != 4 || g[0].Bytes != 1517 || !s.Space.Exact {
 		t.Errorf("slots 0 to 3 are dead, with 1517 bytes: %+v", s.Space)
 	}

@@ -54,9 +54,9 @@ func (d Disk) Admit() error {
 	case !d.Lacks(d.ReserveBytes, d.ReserveInodes):
 		return nil
 	case !d.Lacks(d.ReserveBytes-d.SlotBytes, d.ReserveInodes): // Even if all of them are yet to be rewritten.
-		return fmt.Errorf(full+"wait. Recent appends take %d MiB until their slots are deleted, and that makes enough room", d, d.SlotBytes>>20)
+		return fmt.Errorf(full+"wait. Recent appends take %d MiB until they are compacted and their shared objects are deleted, which makes enough room", d, d.SlotBytes>>20)
 	}
-	return fmt.Errorf(full+"the slots of recent appends (%d MiB) will be deleted. "+
+	return fmt.Errorf(full+"the shared objects of recent appends (%d MiB) will be deleted. "+
 		"If that is not enough, remove other files from the disk, or enlarge it. If records fill it, delete streams or shorten their retention", d, d.SlotBytes>>20)
 }
 

@@ -153,7 +153,7 @@ func Connect(c Config) (*Endpoint, error) {
 	about := c.About()
 	c.URL = about.URL
 	if c.Cluster.ID != "" && c.Transport != nil {
-		return nil, fmt.Errorf("connect to the store at %q: a transport of another's makes connections that have not shown whose the buckets are: give Dial", c.URL)
+		return nil, fmt.Errorf("connect to the store at %q: the connections of a custom transport cannot be checked to reach the cluster's buckets: give Dial instead", c.URL)
 	}
 	if c.Dial == nil {
 		c.Dial = dialTCP

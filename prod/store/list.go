@@ -84,7 +84,7 @@ func (s *Store) listObjects(l *listing, prefix, after string, limit int) (core.R
 	return reply, nil
 }
 
-var errCutOff = errors.New("the listing is cut off, and names no place to go on from")
+var errCutOff = errors.New("the listing is cut off, and does not say where to continue")
 
 // brokenOff is the answer to a listing that says that it is not whole, and does
 // not say how to go on: what it shows is no proof of what it does not (G10).

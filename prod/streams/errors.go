@@ -41,7 +41,7 @@ var codes = map[serve.Reason]s2.Code{
 // whatever became of the try to open it.
 func unopened(err error, purpose api.Purpose) error {
 	if purpose == api.ToAppend && errors.Is(err, records.ErrUndecided) {
-		return s2.Errorf(s2.CodeHotServer, "no star has opened the stream in time, so nothing was appended: %v", err)
+		return s2.Errorf(s2.CodeHotServer, "no server has opened the stream in time, so nothing was appended: %v", err)
 	}
 	return err
 }

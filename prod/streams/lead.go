@@ -104,17 +104,17 @@ func (s *Service) route(ctx context.Context, k *known, try resolve.Try, held boo
 		}
 	case local != nil && local.Process() == leader.Process:
 		if local != own && (own != nil || ofClass != "") && s.handsOver(local, at.epoch) {
-			return nil, 0, fmt.Errorf("the stream is moving to a star of class %s: %w", k.stream.Class, records.ReasonError(serve.Held))
+			return nil, 0, fmt.Errorf("the stream is moving to a server of class %s: %w", k.stream.Class, records.ReasonError(serve.Held))
 		}
 		return local, 0, nil
 	case s.peers.isEnding(leader.Process, at.epoch):
 		takeOver = at.epoch
 	case s.isUnreached(leader.URL):
-		return nil, 0, fmt.Errorf("star %s leads the stream, and does not answer: %w", at.star, records.ReasonError(serve.Held))
+		return nil, 0, fmt.Errorf("server %s leads the stream, and does not answer: %w", at.star, records.ReasonError(serve.Held))
 	case leader.URL != "":
 		return nil, 0, elsewhere{URL: leader.URL}
 	default:
-		return nil, 0, fmt.Errorf("star %s leads the stream, and says nowhere that it serves clients: %w", at.star, records.ReasonError(serve.Held))
+		return nil, 0, fmt.Errorf("server %s leads the stream, and has published no address for clients: %w", at.star, records.ReasonError(serve.Held))
 	}
 	switch other := s.Star((k.stream.Class + 1) % core.Classes); {
 	case own != nil:
@@ -124,7 +124,7 @@ func (s *Service) route(ctx context.Context, k *known, try resolve.Try, held boo
 	case other != nil && s.recentNotices(ctx).Rev != 0:
 		return other, takeOver, nil
 	}
-	return nil, 0, fmt.Errorf("no star of class %s serves clients: start one: %w", k.stream.Class, records.ReasonError(serve.NotOpen))
+	return nil, 0, fmt.Errorf("no server of class %s serves clients: start one: %w", k.stream.Class, records.ReasonError(serve.NotOpen))
 }
 
 // handsOver has a star that leads streams of another class roll, so that these can leave its chain.

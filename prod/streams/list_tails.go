@@ -107,7 +107,7 @@ func (s *Service) currentWriters(ctx context.Context, ids []uint64) (map[uint64]
 	for _, c := range chains {
 		found, err := s.unabsorbedSlots(ctx, streamsOf[c])
 		if err != nil {
-			return nil, s2.Errorf(s2.CodeUnavailable, "the newest records of star %s cannot be found, so the tails are unknown: %v", c.star, err)
+			return nil, s2.Errorf(s2.CodeUnavailable, "the newest records of server %s cannot be found, so the tails are unknown: %v", c.star, err)
 		}
 		footers = append(footers, found...)
 	}

@@ -31,7 +31,7 @@ const (
 	movePoll = 20 * time.Millisecond
 )
 
-var errMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another star: ask again")
+var errMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another server: try again")
 
 // moves keeps a process from claiming the streams back that it is giving away. During a move it
 // claims none, and afterwards each open request looks for its stream's leader again.

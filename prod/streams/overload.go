@@ -12,7 +12,7 @@ import (
 
 // overloaded returns the refusal of an append that would wait for too long.
 func (s *Service) overloaded() error {
-	return s2.Errorf(s2.CodeRateLimited, "the star has more appends than it can write, and has appended nothing of this one: "+
+	return s2.Errorf(s2.CodeRateLimited, "the server has more appends than it can write, and has appended nothing of this one: "+
 		"retry later, send larger batches, or %s", s.Session.Pressure().OverloadAdvice())
 }
 

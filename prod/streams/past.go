@@ -109,7 +109,7 @@ func (s *pastStream) Read(ctx context.Context, next uint64, take func(s2.RawReco
 		case err != nil:
 			return next, nil, tell(err, api.ToRead, "read stream %s/%s", s.open.at.Basin, s.open.at.Stream)
 		case next == before:
-			return next, nil, s2.Errorf(s2.CodeStorage, "no ref names record %d, and the stream ends at %d", next, tail.SeqNum)
+			return next, nil, s2.Errorf(s2.CodeStorage, "the index has no entry for record %d, although the stream ends at %d", next, tail.SeqNum)
 		}
 	}
 	return next, &tail, nil

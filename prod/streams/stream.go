@@ -72,7 +72,7 @@ func (s *stream) Cipher() string {
 
 func (s *stream) tell(err error, purpose api.Purpose, doing string) error {
 	if errors.As(err, new(elsewhere)) { // The request has begun: it cannot be sent on any more.
-		return s2.Errorf(s2.CodeHotServer, "%s stream %s/%s: it has just moved to another star: ask again", doing, s.at.Basin, s.at.Stream)
+		return s2.Errorf(s2.CodeHotServer, "%s stream %s/%s: it has just moved to another server: try again", doing, s.at.Basin, s.at.Stream)
 	}
 	switch records.Reason(err) {
 	case serve.Deleted, serve.NoStream:

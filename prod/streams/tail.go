@@ -94,7 +94,7 @@ func (s *stream) findTail(ctx context.Context) (s2.Position, error) {
 		}
 		if gauge.Admit(core.RefuseTrims) == nil {
 			if errors.Is(waiting.Err(), context.DeadlineExceeded) {
-				err = s2.Errorf(s2.CodeUnavailable, "the star of stream %s/%s has not reported its tail within %v, and may be unable to write to its buckets or to the metastore: try again", s.at.Basin, s.at.Stream, s.service.openTimeout())
+				err = s2.Errorf(s2.CodeUnavailable, "the server that leads stream %s/%s has not reported its tail within %v, and may be unable to write to its buckets or to the metastore: try again", s.at.Basin, s.at.Stream, s.service.openTimeout())
 			}
 			return s2.Position{}, err
 		}

@@ -13,7 +13,7 @@ var (
 	quotaBytes  = prometheus.NewDesc("nova_etcd_quota_bytes", "Bytes at which the metastore is full", nil, nil)
 	heapUsed    = prometheus.NewDesc("nova_heap_used_ratio", "Live heap of a server with the metastore inside, as a share of its limit; 0 in other processes", nil, nil)
 	fullIn      = prometheus.NewDesc("nova_etcd_full_in_seconds", "When the metastore is so full that appends are refused, at the growth of the last ten minutes; +Inf without growth", nil, nil)
-	uncompacted = prometheus.NewDesc("nova_etcd_uncompacted_seconds", "For how long this process has seen no compaction of the metastore; with Pebble, the same oldest revision", nil, nil)
+	uncompacted = prometheus.NewDesc("nova_etcd_uncompacted_seconds", "For how long this process has seen no compaction of the metastore's history; with Pebble, the same oldest revision", nil, nil)
 	rowCount    = prometheus.NewDesc("nova_etcd_rows", "Rows of the whole cluster, which each auditor counts every five minutes", []string{"kind"}, nil)
 	estimated   = prometheus.NewDesc("nova_estimated", "1 if a metric is estimated from a sample, because the cluster has very many streams", []string{"metric"}, nil)
 	s3Requests  = prometheus.NewDesc("nova_s3_requests_total", "HTTP requests that this process has sent to S3, retries included", []string{"kind"}, nil)

@@ -65,7 +65,7 @@ func (p *Peers) check(ctx context.Context, db meta.Database, log *slog.Logger) (
 		switch star, err := format.DecodeStar(row.Val); {
 		case foreign != nil || err != nil || star.URL == "" || p.IsOwn(name):
 		case star.URL == own.url:
-			errs[i] = fmt.Errorf("star %q and another both have the URL %q: give each a --listen or --url at which the others reach it", name, own.url)
+			errs[i] = fmt.Errorf("server %q and another both have the URL %q: give each a --listen or --url at which the others reach it", name, own.url)
 		default:
 			all.Go(func() { errs[i] = own.reach(ctx, name, star.URL) })
 		}
@@ -78,7 +78,7 @@ func (p *Peers) check(ctx context.Context, db meta.Database, log *slog.Logger) (
 		}
 		failures[row.Version] = p.failures[row.Version] + 1
 		if failures[row.Version] == 2 {
-			log.Warn("requests cannot be forwarded to another star", "err", errs[i])
+			log.Warn("requests cannot be forwarded to another server", "err", errs[i])
 		}
 		if failures[row.Version] >= 2 {
 			problem = errs[i].Error()
@@ -98,10 +98,10 @@ func (r *peerRoute) reach(ctx context.Context, star, at string) error {
 		resp, err = r.transport.RoundTrip(req)
 	}
 	if err != nil {
-		return fmt.Errorf("the star at %q cannot reach the one at %q: check --url, --peer-ca and --peer-name: %.300q", r.url, at, err.Error())
+		return fmt.Errorf("the server at %q cannot reach the one at %q: check --url, --peer-ca and --peer-name: %.300q", r.url, at, err.Error())
 	}
 	if err = resp.Body.Close(); resp.StatusCode == http.StatusMisdirectedRequest {
-		return fmt.Errorf("the star at %q finds another star than %q at %q: check that star's --listen and --url", r.url, star, at)
+		return fmt.Errorf("the server at %q finds another server than %q at %q: check that server's --listen and --url", r.url, star, at)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func (c *Cluster) Rebuild(ctx context.Context, acceptLoss bool, loss *Loss) erro
 	if err != nil {
 		return err
 	} else if loss.Records > before && !acceptLoss {
-		return errors.New("some records are neither in the new home nor intact in a slot: put their objects there, or give --accept-loss, which gives them up")
+		return errors.New("some records are neither in the new primary bucket nor intact in a shared object: put their objects into that bucket, or give --accept-loss, which gives them up")
 	}
 	return concurrently(streams, func(_ int, all []replacement) error { return c.replaceAll(ctx, all) })
 }

@@ -120,7 +120,7 @@ func (c *Cluster) swap(ctx context.Context, old *target, entries []format.Entry,
 	ref := c.refOf(ctx, old)
 	i := slices.Index(ref.Entries, old.Entry)
 	if i < 0 {
-		return fmt.Errorf("the ref of %s has changed, or the metastore does not answer: try again", old.object().Key())
+		return fmt.Errorf("the index entry of %s has changed, or the metastore does not answer: try again", old.object().Key())
 	}
 	for some := range slices.Chunk(slices.Replace(ref.Entries, i, i+1, entries...), c.Env.Dials.EntriesPerRow) {
 		row := format.Ref{Kind: format.CatalogRow, First: some[0].First, End: some[len(some)-1].End(), Entries: some}

@@ -207,7 +207,7 @@ func (l *look) noteWrongDate(key string) {
 		return
 	}
 	if d, err := keys.ParseDue(key); err == nil && d.At > l.latestDate {
-		l.notes = append(l.notes, fmt.Sprintf("marker %s is dated %s by a clock that was wrong: it will not ripen", key, time.UnixMilli(int64(d.At)).UTC().Format(time.RFC3339)))
+		l.notes = append(l.notes, fmt.Sprintf("a wrong clock has dated task %s to %s, so it does not become due in time", key, time.UnixMilli(int64(d.At)).UTC().Format(time.RFC3339)))
 	}
 }
 

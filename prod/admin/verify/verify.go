@@ -242,7 +242,7 @@ func (v *Verdict) Print(w io.Writer) error {
 		line += fmt.Sprintf("verify: %d further violations are not listed\n", v.Unlisted)
 	}
 	if v.Unwatched > 0 {
-		line += "for objects and uploads that nothing watches: run " + v.Spell.Command("nova reclaim --dry-run") + ", and then " +
+		line += "to remove objects and uploads that nothing would ever delete, run " + v.Spell.Command("nova reclaim --dry-run") + ", and then " +
 			v.Spell.Command("nova reclaim") + "\n"
 	}
 	if v.OK {

@@ -21,7 +21,7 @@ const LastWords = 500 * time.Millisecond
 const DrainingHeader = "Nova-Draining"
 
 // ErrCutShort ends a body that the client was still sending when the process began to end.
-var ErrCutShort = s2.Errorf(s2.CodeHotServer, "this star is closing: send what is not in to another")
+var ErrCutShort = s2.Errorf(s2.CodeHotServer, "this server is stopping: send the records that are not acknowledged to another")
 
 // Interrupter ends the reading of a request's body. Once the body has ended, a deadline would strike
 // the next request of the connection: so there is none then.

@@ -127,7 +127,7 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 	}
 	star, err := url.Parse(to.URL)
 	if err != nil {
-		return "", s2.Errorf(s2.CodeHotServer, "the star that serves the stream has a wrong address: %v", err)
+		return "", s2.Errorf(s2.CodeHotServer, "the server that leads the stream has a wrong address: %v", err)
 	}
 	ctx := r.Context()
 	up := &upload{ReadCloser: r.Body, Interrupter: &duplex.Interrupter{Conn: http.NewResponseController(w)}}
@@ -222,7 +222,7 @@ func (f *Forwarder) Send(w http.ResponseWriter, r *http.Request, to resolve.Dest
 	case failed == nil || DidNothing(failed) || errors.As(failed, new(*access.LimitError)):
 		return "", failed
 	case !up.sent.Load():
-		err := s2.Errorf(s2.CodeHotServer, "the star that serves the stream cannot be reached: %v", failed)
+		err := s2.Errorf(s2.CodeHotServer, "the server that leads the stream cannot be reached: %v", failed)
 		if errors.Is(failed, syscall.ECONNREFUSED) {
 			return "", RefusedError{err}
 		}

@@ -85,7 +85,7 @@ func DidNothing(err error) bool {
 }
 
 // ErrMoved is the refusal of a request whose stream has another leader by now.
-var ErrMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another star: ask again")
+var ErrMoved = s2.Errorf(s2.CodeHotServer, "the stream has just moved to another server: try again")
 
 // restHeader carries a Rest from a leader to the server that has forwarded the read, if the
 // answer has not begun. Clients never see it.

@@ -17,7 +17,7 @@ func unanswered(r *http.Request, cause error) error {
 	if r.Method == http.MethodPost {
 		code = s2.CodeOther
 	}
-	return s2.Errorf(code, "the star that serves the stream has not answered: %v", cause)
+	return s2.Errorf(code, "the server that leads the stream has not answered: %v", cause)
 }
 
 // relay passes on the frames of another star's session. If they break off between two frames, it ends

@@ -30,7 +30,7 @@ func Describe(answer *http.Response, body []byte) string {
 	if r := answer.Request; r != nil {
 		text += " of " + r.URL.Scheme + "://" + r.URL.Host
 	}
-	text += " is not a star's: " + strings.TrimSpace(fmt.Sprint(answer.StatusCode, " ", http.StatusText(answer.StatusCode)))
+	text += " is not from a Nova server: " + strings.TrimSpace(fmt.Sprint(answer.StatusCode, " ", http.StatusText(answer.StatusCode)))
 	if server := answer.Header.Get("Server"); server != "" {
 		text += fmt.Sprintf(" from %.40s", server)
 	}
@@ -60,7 +60,7 @@ func remedy(answer *http.Response) string {
 			"let the proxy keep %%2F and repeated slashes", target.EscapedPath())
 	case status/100 == 3 && err == nil:
 		target.RawQuery = "" // That of a sign-in page is long, and may hold a secret.
-		advice := "if that is a star, use its address"
+		advice := "if that is a Nova server, use its address"
 		if answer.Request != nil && leaksToken(answer.Request, target) {
 			advice = "without TLS the token could be read on the way, so let the proxy redirect to https"
 		}
@@ -68,7 +68,7 @@ func remedy(answer *http.Response) string {
 	case status == http.StatusRequestEntityTooLarge:
 		return "A proxy limits the size of requests: raise that limit (nginx: client_max_body_size)"
 	case status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout:
-		return "A proxy got no response from the star: check that it runs"
+		return "A proxy got no response from the server: check that it runs"
 	}
-	return "Check the address, and any proxy or sign-in page in front of the star"
+	return "Check the address, and any proxy or sign-in page in front of the server"
 }

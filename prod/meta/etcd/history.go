@@ -16,7 +16,7 @@ func (d Database) History(ctx context.Context, knownOldest int64) (oldest, newes
 	key := d.Prefix + "history" // Any key will do.
 	now, err := d.Client.Get(ctx, key)
 	if err != nil {
-		return 0, 0, fmt.Errorf("read etcd's revision: %w", err)
+		return 0, 0, fmt.Errorf("read the metastore's revision: %w", err)
 	}
 	oldest, newest = max(knownOldest, 1), now.Header.Revision
 	for try, readable := oldest, newest; oldest < readable; try = oldest + (readable-oldest)/2 {
@@ -26,7 +26,7 @@ func (d Database) History(ctx context.Context, knownOldest int64) (oldest, newes
 		case errors.Is(err, rpctypes.ErrCompacted):
 			oldest = try + 1
 		default:
-			return 0, 0, fmt.Errorf("read etcd at revision %d: %w", try, err)
+			return 0, 0, fmt.Errorf("read the metastore at revision %d: %w", try, err)
 		}
 	}
 	return oldest, newest, nil

@@ -16,7 +16,7 @@ import (
 func (d Database) Space(ctx context.Context) (member uint64, space core.Space, alarm bool, err error) {
 	r, err := d.status(ctx)
 	if err != nil {
-		return 0, space, false, fmt.Errorf("ask etcd for its size: %w", err)
+		return 0, space, false, fmt.Errorf("ask the metastore for its size: %w", err)
 	}
 	alarm = slices.ContainsFunc(r.Errors, func(e string) bool { return strings.Contains(e, etcdserverpb.AlarmType_NOSPACE.String()) })
 	return r.GetHeader().GetMemberId(), core.Space{InUse: r.DbSizeInUse, Quota: max(r.DbSizeQuota, 0)}, alarm, nil

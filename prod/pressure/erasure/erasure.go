@@ -120,7 +120,7 @@ func (e Estimate) Until() string {
 func (o *Outlook) ForFullDisk() string {
 	e := o.Slots(o.Now)
 	wait := human.Span(time.Duration(e.At-o.Now) * time.Millisecond)
-	return strings.Join(append([]string{fmt.Sprintf("Slots and deleted records may stay for %s, %s", wait, e.Until())}, e.Delays...), "; ")
+	return strings.Join(append([]string{fmt.Sprintf("Shared objects and deleted records may stay for %s, %s", wait, e.Until())}, e.Delays...), "; ")
 }
 
 func instant(t core.Ms) string { return time.UnixMilli(int64(t + 999)).UTC().Format(time.RFC3339) }

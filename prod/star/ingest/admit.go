@@ -64,7 +64,7 @@ func (b *Batcher) add(ctx context.Context, s *session, stream uint64, batch Batc
 	var err error
 	p.loan, err = b.loan(ctx, stream, p.memory)
 	if err != nil {
-		return nil, fmt.Errorf("append to stream %d: no room in a slot: %w", stream, err)
+		return nil, fmt.Errorf("append to stream %d: no room in a shared object: %w", stream, err)
 	}
 	if err := b.place(ctx, stream, p); err != nil {
 		p.loan.Return()
@@ -80,7 +80,7 @@ func (b *Batcher) loan(ctx context.Context, stream uint64, n int64) (*budget.Res
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(b.ctx, func() { cancel(fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))) })()
+	defer context.AfterFunc(b.ctx, func() { cancel(fmt.Errorf("the server has stopped: %w", context.Cause(b.ctx))) })()
 	b.mu.Lock()
 	busy := b.lines[stream] != nil && b.lines[stream].bytes >= b.limits.Slot
 	b.mu.Unlock()
@@ -109,7 +109,7 @@ func (b *Batcher) place(ctx context.Context, stream uint64, p *Pending) error {
 		}
 		if err := b.ctx.Err(); err != nil {
 			defer b.mu.Unlock()
-			return fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))
+			return fmt.Errorf("the server has stopped: %w", context.Cause(b.ctx))
 		}
 		if b.hasRoom(stream) {
 			defer b.mu.Unlock()
@@ -125,7 +125,7 @@ func (b *Batcher) place(ctx context.Context, stream uint64, p *Pending) error {
 		select {
 		case <-room:
 		case <-wait.Limit():
-			return fmt.Errorf("no room in a slot: %w", wait.Refuse())
+			return fmt.Errorf("no room in a shared object: %w", wait.Refuse())
 		case <-ctx.Done():
 			return fmt.Errorf("no room: %w", context.Cause(ctx))
 		case <-b.ctx.Done():

@@ -210,7 +210,7 @@ func (b *Batcher) finish(chunks []*chunk, a *serve.Answer, err error, took time.
 	if err == nil && (a.Outcome != serve.Acked || len(a.Acks) != len(chunks)) {
 		err = records.ReasonError(a.Reason)
 		if a.Outcome != serve.Failed {
-			err = fmt.Errorf("append: the star answered with %d, %d chunks: %w", a.Outcome, len(a.Acks), records.ErrUndecided)
+			err = fmt.Errorf("append: the server answered with %d, %d chunks: %w", a.Outcome, len(a.Acks), records.ErrUndecided)
 		}
 	}
 	if err == nil {
@@ -284,7 +284,7 @@ func (b *Batcher) Wait() {
 	b.timer.Stop()
 	for _, l := range b.lines {
 		for _, p := range l.batches {
-			b.tell(p, behind(fmt.Errorf("the star is gone: %w", context.Cause(b.ctx))))
+			b.tell(p, behind(fmt.Errorf("the server has stopped: %w", context.Cause(b.ctx))))
 		}
 	}
 	clear(b.lines)

@@ -47,7 +47,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 		return found, err
 	}
 	if tier := properties.Get("X-Ms-Access-Tier"); tier == "Cool" || tier == "Cold" {
-		found.Costly = append(found.Costly, "the account's default access tier is "+tier+", so every slot is billed for 30 days or more: "+
+		found.Costly = append(found.Costly, "the account's default access tier is "+tier+", so every short-lived shared object is billed for 30 days or more: "+
 			"give Nova an account of its own, with the tier Hot")
 	}
 	deleted, err := in.remove(ctx, via, scratch)

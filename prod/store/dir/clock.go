@@ -176,7 +176,7 @@ func (s *Store) clockProblem() (problem string, behind bool) {
 	if max(skew, -skew) <= mostSkew {
 		return "", false
 	}
-	layout := "the server's clock has jumped forward by %v, so for up to an hour nothing is rewritten or deleted"
+	layout := "the server's clock has jumped forward by %v, so for up to an hour nothing is compacted or deleted"
 	if skew > 0 {
 		layout = "the server's clock is %v behind its directory's, so appends and new streams are refused, since they would expire early"
 	}

@@ -69,7 +69,7 @@ func (p *space) admit(key string, bytes int64) (done func(), err error) {
 		return func() {}, nil
 	}
 	if p.disk.Lacks(p.minFree+p.writing+p.written+bytes, minFreeInodes) {
-		return nil, because(core.Refused, "a rewrite waits for room on the disk, which has %s", p.disk)
+		return nil, because(core.Refused, "a compaction waits for room on the disk, which has %s", p.disk)
 	}
 	p.writing += bytes
 	return func() {

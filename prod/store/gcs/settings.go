@@ -65,7 +65,7 @@ func (c *cloud) Inspect(ctx context.Context, via provider.Sender, bucket string,
 			"and every deleted object is kept and billed for %d more days", seconds/(24*3600)))
 	}
 	if slices.Contains(coldClasses, s.StorageClass) {
-		found.Costly = append(found.Costly, fmt.Sprintf("the bucket's storage class is %s, so every slot is billed for 30 days or more: use STANDARD", s.StorageClass))
+		found.Costly = append(found.Costly, fmt.Sprintf("the bucket's storage class is %s, so every short-lived shared object is billed for 30 days or more: use STANDARD", s.StorageClass))
 	}
 	if s.HierarchicalNamespace.Enabled {
 		found.Costly = append(found.Costly, "the bucket has a hierarchical namespace, where requests cost more and empty folders stay: prefer a bucket without one")
