@@ -85,7 +85,7 @@ func (s *site) keepsTheTimeOfErasure() {
 		s.b.run(`window.promised = ` + until + `; window.asOf = texts("#health time")`)
 		s.eventually("a later status", `texts("#health time") != asOf`)
 		s.b.run(`why.refresh()`)
-		s.holds("no later time", until+` <= promised || texts("#answer").includes("has not finished work that is due")`)
+		s.holds("no later time", until+` <= promised || texts("#answer").includes("has overdue work")`)
 	}
 	s.does("", 0, "", "pause trimcheck --for 72h --reason test --data", s.args[2])
 	s.b.run(`why.refresh()`)

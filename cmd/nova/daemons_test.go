@@ -22,7 +22,7 @@ func failedHandover(log string) bool {
 	before, why, unfinished := strings.Cut(log, "did not finish:")
 	// A busy machine can exceed the two seconds for the leases. The fifteen for the streams may run out
 	// only if the metastore stalls.
-	leases := strings.Contains(before, "give their leases back") && !strings.Contains(before, "hand their streams back")
+	leases := strings.Contains(before, "give their leases back") && !strings.Contains(before, "releases its streams")
 	stalled := strings.Contains(before, "an outage begins: the metastore does not answer")
 	late := (leases || stalled) && strings.Contains(why, "deadline exceeded") || strings.Contains(why, "etcdserver: request timed out")
 	reconnected := strings.Contains(before, "all connections to the metastore were lost") && strings.Contains(why, ": undecided")
@@ -127,7 +127,7 @@ func TestDaemons(t *testing.T) {
 	does("", 0, "[]", "parked ls --json --duty reap", on...)
 	does("", 1, "no such task is parked", "parked retry due/reap/x", on...)
 	does("", 0, "0 stay parked", "parked retry --all", on...)
-	does("", 1, "no such star", "node decommission --star nobody", on...)
+	does("", 1, "no such server", "node decommission --star nobody", on...)
 
 	// A star that is told to end hands its streams back: another leads them at once.
 	if err := star.Signal(syscall.SIGTERM); err != nil {
@@ -150,5 +150,5 @@ func TestARunningStarIsNotDecommissioned(t *testing.T) {
 	awaitDefaultBasin(t, at[0])
 	u.does("", 0, "", "stream create s --server", at[0])
 	u.does("a\n", 0, "appended 1", "stream append s --server", at[0])
-	u.does("", 1, "it is not drained", "node decommission --star running", on...)
+	u.does("", 1, "is still registered: stop it first", "node decommission --star running", on...)
 }

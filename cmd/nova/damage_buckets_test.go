@@ -31,7 +31,7 @@ func TestReplicasReturn(t *testing.T) {
 		c.addAcrossAnOutage("s", 5)
 		c.star.awaitMetric("nova_star_replicas", 1)
 		c.star.awaitMetric("nova_star_replicas_configured", 2)
-		c.awaitStatus("star star writes 1 of 2 replicas")
+		c.awaitStatus("server star writes 1 of 2 replicas")
 		back()
 		c.star.awaitMetric("nova_star_replicas", 2)
 		c.awaitStatus("HEALTHY")
@@ -56,7 +56,7 @@ func TestMinReplicas(t *testing.T) {
 	simulate(t, localDials+bothBuckets, func(c *simulated) {
 		c.star.stop()
 		c.star.flags = "--min-replicas=3"
-		if err := c.star.tryStart(); err == nil || !strings.Contains(err.Error(), "its chains can have 2") {
+		if err := c.star.tryStart(); err == nil || !strings.Contains(err.Error(), "this server can write only 2") {
 			c.Fatalf("with three replicas: %v", err)
 		}
 		c.star.kill()
@@ -96,7 +96,7 @@ func TestHomeLost(t *testing.T) {
 		time.Sleep(20 * time.Second) // Two read graces, after which the slots would be deleted.
 		const retire = "bucket retire " + homeBucket
 		c.says(false, "would be lost: records 0 to 9 of stream nova-default/s", retire)
-		c.says(false, "stop every star and auditor", retire+" --accept-loss")
+		c.says(false, "stop every server and auditor", retire+" --accept-loss")
 		c.star.stop()
 		auditor.stop()
 		c.says(true, "rebuilt from shared objects: 90 records", retire+" --accept-loss")
@@ -125,9 +125,9 @@ func TestARestoreBesideLivingProcesses(t *testing.T) {
 		c.add("s", 20)
 		other.stop()
 		auditor.stop()
-		c.says(false, "star star", rehearse) // It is idle, and writes nothing of its own.
-		c.says(false, "star star", rehearse+" --dry-run")
-		if out := c.says(true, "star star", rehearse+" --dry-run --force"); strings.Contains(out, "star-b") {
+		c.says(false, "server star", rehearse) // It is idle, and writes nothing of its own.
+		c.says(false, "server star", rehearse+" --dry-run")
+		if out := c.says(true, "server star", rehearse+" --dry-run --force"); strings.Contains(out, "star-b") {
 			c.Errorf("a stopped star is reported:\n%s", out)
 		}
 		c.says(false, "the metastore is in use", "restore --dry-run")
@@ -136,7 +136,7 @@ func TestARestoreBesideLivingProcesses(t *testing.T) {
 		c.reads("s")
 
 		c.star.stop()
-		if out := c.says(true, "nothing was changed", rehearse+" --dry-run"); strings.Contains(out, "star star") {
+		if out := c.says(true, "nothing was changed", rehearse+" --dry-run"); strings.Contains(out, "server star") {
 			c.Errorf("a stopped star is reported:\n%s", out)
 		}
 		unchanged()

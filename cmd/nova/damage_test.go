@@ -170,7 +170,7 @@ func TestCopyUnchecked(t *testing.T) {
 		c.reads("logs")
 		c.await("the readers' finding is recorded", func() bool { return len(c.rows("damage/copies/")) == 1 })
 		c.says(true, "no intact copy in [nova-standard second]", "lost ls --copies")
-		c.says(true, "COPY slot", "verify --basin nova-default")
+		c.says(true, "COPY shared object", "verify --basin nova-default")
 		c.awaitLost()
 		c.start("auditor")
 		c.settled("logs", n+6)

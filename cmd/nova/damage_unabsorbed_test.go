@@ -152,7 +152,7 @@ func TestAHoleInAnUnabsorbedChain(t *testing.T) {
 			c.Fatalf("%d records were acknowledged, and the tail is %d", c.written["s"], tail.SeqNum)
 		}
 		c.awaitLostSlot(true)
-		if table := c.output("lost ls"); !regexp.MustCompile(`\n\(any stream of the chain\) +unknown +star/\d+/\d+ .* no +missing or damaged\n`).MatchString(table) {
+		if table := c.output("lost ls"); !regexp.MustCompile(`\n\(any stream of the server\) +unknown +star/\d+/\d+ .* no +missing or damaged\n`).MatchString(table) {
 			c.Errorf("nova lost ls does not say that the slot's records are unknown:\n%s", table)
 		}
 		if list := c.output("lost ls --json"); !strings.Contains(list, `"unabsorbed": true`) || !strings.Contains(list, `"stream": ""`) {
@@ -333,7 +333,7 @@ func TestDryRunsSeeTheLastSlotsOfADeadStar(t *testing.T) {
 		c.says(false, "would be lost: records 2 to 4 ", retire)
 
 		c.loseMetastore()
-		c.says(true, "5 records in 5 slots", "restore --dry-run")
+		c.says(true, "5 records in 5 shared objects", "restore --dry-run")
 		c.put(inSecond(slot), c.content(inSecond(slot))[:1])
 		const loss = "0002 is missing or damaged in every store"
 		c.says(false, loss, "restore --dry-run")

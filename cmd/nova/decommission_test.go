@@ -22,7 +22,7 @@ func TestTheFlagsOfADecommission(t *testing.T) {
 			simulate(t, oneBucket, func(c *simulated) {
 				c.add("logs", 1)
 				c.star.stop()
-				c.says(false, "the epoch is not settled", "node decommission --star star "+flag)
+				c.says(false, "the write-ahead log has not ended yet", "node decommission --star star "+flag)
 				time.Sleep(250 * time.Second) // longer than a request lives, and shorter than a batch waits
 				c.says(false, "in the way", "node decommission --star star "+flag)
 				marker, err := format.DecodeBatchMarker(c.rows("due/denorm/")[0].Val)

@@ -55,11 +55,11 @@ func TestADeleteThatKeepsFailingIsInTheLogAndInWhy(t *testing.T) {
 		c.failOn(http.MethodDelete, key)
 		c.must(c.stream("a").Delete(c.Context()))
 		auditor.awaitFailure(key)
-		c.awaitWhy(key, `^object .*: no ref names it, and its deletion has failed \d+ time`)
-		c.awaitWhy("a", `the duty reap has failed \d+ times? at object `+regexp.QuoteMeta(key))
+		c.awaitWhy(key, `^object .*: no stream needs it, and its deletion has failed \d+ time`)
+		c.awaitWhy("a", `the background job reap has failed \d+ times? at object `+regexp.QuoteMeta(key))
 
 		c.quirk.Store(nil)
-		c.awaitWhy(key, "deleted by the duty reap")
+		c.awaitWhy(key, "deleted by the background job reap")
 		if strings.Contains(auditor.log.String(), "an outage begins") {
 			c.Error("one object is reported as an outage")
 		}
@@ -74,12 +74,12 @@ func TestSlotsThatCannotBeDeletedAreInTheLogAndInWhy(t *testing.T) {
 		c.failOn(http.MethodDelete, "/chain/")
 		auditor := c.start("auditor")
 		auditor.awaitFailure(key)
-		c.awaitWhy(key, `^slot .*: garbage: the deletion of its chain's slots has failed \d+ time`)
+		c.awaitWhy(key, `^shared object .*: garbage: the deletion of its server's shared objects has failed \d+ time`)
 		c.must(c.stream("a").Delete(c.Context()))
-		c.awaitWhy("a", `the duty trimcheck has failed \d+ times? at epoch 1 of star star`)
+		c.awaitWhy("a", `the background job trimcheck has failed \d+ times? at write-ahead log 1 of server star`)
 
 		c.quirk.Store(nil)
-		c.awaitWhy(key, "deleted by the duty trimcheck")
+		c.awaitWhy(key, "deleted by the background job trimcheck")
 		if strings.Contains(auditor.log.String(), "an outage begins") {
 			c.Error("one batch of deletes is reported as an outage")
 		}
@@ -115,7 +115,7 @@ func TestARewriteThatKeepsFailingIsInTheLogAndInWhy(t *testing.T) {
 				c.failOn(method, "/"+folder)
 				c.start("auditor").awaitFailure(folder)
 				for _, what := range []string{slot, "a"} {
-					c.awaitWhy(what, `the duty denorm has failed \d+ times? at the slots from \d+ on`)
+					c.awaitWhy(what, `the background job denorm has failed \d+ times? at the shared objects from number \d+ on`)
 				}
 			})
 		})

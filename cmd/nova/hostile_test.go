@@ -148,7 +148,7 @@ func TestMemoryIsBounded(t *testing.T) { // alone: its clients leave others litt
 	}
 	took := time.Since(began)
 	t.Logf("the star ended in %v", took.Round(time.Millisecond))
-	if log := star.Output.String(); strings.Contains(log, `phase="stars absorb`) {
+	if log := star.Output.String(); strings.Contains(log, `phase="the server indexes`) {
 		t.Errorf("beset by its clients, the star did not hand its streams back:\n%s", log)
 	}
 }

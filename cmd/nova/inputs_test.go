@@ -128,7 +128,7 @@ func (u terminal) values() {
 	u.does("a\r\nb\r\n", 0, "", "stream append s")
 	u.prints("new\na\r\n", "stream read s --last 3 --limit 2")
 	u.does("\xff\xfea\x00\n\x00", 0, "UTF-16", "stream append s")
-	u.does("", 0, "DUTY", "deletions --since 1d", u.cluster...)
+	u.does("", 0, "JOB", "deletions --since 1d", u.cluster...)
 }
 
 func (u terminal) names() {

@@ -49,6 +49,6 @@ func TestCommandsTakeTheClustersOrphanGrace(t *testing.T) {
 		c.flags = oneBucket
 		c.says(true, "every invariant holds", "verify")
 		c.says(true, "", "backup now")
-		c.says(false, "an orphan grace of 2h", "backup now --auditor-orphan-grace=1h")
+		c.says(false, "unused objects kept for 2h", "backup now --auditor-orphan-grace=1h")
 	})
 }

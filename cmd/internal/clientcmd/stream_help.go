@@ -28,7 +28,7 @@ If the stream is deleted
   creates the stream again, and goes on.
 
 If an acknowledgement is lost
-  The command looks for its batch in the stream. It knows the batch by a random tag, so equal lines
+  The command searches the stream for its batch. It knows the batch by a random tag, so equal lines
   from another producer do not mislead it. It sends the batch again only if the first attempt can no
   longer be stored. If it cannot find that out, it risks neither a duplicate nor a loss: it says
   which lines may be stored, and exits with 1. That happens in these cases:

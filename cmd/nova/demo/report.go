@@ -136,7 +136,7 @@ func (r *Report) sentences() []string {
 	all := []string{
 		fmt.Sprintf("This run appended %s (%s) of the inputs. The servers wrote them, and the small streams, into %s.",
 			countOf(r.In.Records, "record"), size(r.In.Bytes), countOf(w.SlotsWritten, "shared object")),
-		fmt.Sprintf("The auditors closed %s that servers had left, and copied %s into %s.",
+		fmt.Sprintf("The auditors ended %s that servers had left, and copied %s into %s.",
 			countOf(w.ChainsSettled, "write-ahead log"), size(w.SettledBytes), countOf(w.SettledOutputs, "compacted object")),
 		"  The bytes copied differ from the bytes appended, because they include the small streams, each record's header, and any shared objects of an earlier run.",
 		fmt.Sprintf("They cleaned up %s, and dropped expired records %s. They moved %s of live records out of mostly dead objects.",
