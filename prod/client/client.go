@@ -22,7 +22,7 @@ import (
 	"nova/prod/s2"
 )
 
-// Client calls the stars of a cluster. Many may use it at the same time.
+// Client calls the servers of a cluster. Many goroutines may use it at the same time.
 type Client struct {
 	stars    []string
 	over     http.RoundTripper
@@ -47,7 +47,7 @@ type Option func(*Client)
 // Token sends a token with each request.
 func Token(token string) Option { return func(c *Client) { c.token = token } }
 
-// OnWarning calls warn with each warning in a star's answers, such as that the last record has another key,
+// OnWarning calls warn with each warning in a server's answers, such as that the last record has another key,
 // and if a read cannot check its position after a restore. Calls may be concurrent, and repeat a warning.
 func OnWarning(warn func(text string)) Option { return func(c *Client) { c.warn = warn } }
 
@@ -73,22 +73,22 @@ func Authorities(pool *x509.CertPool) Option {
 	return Over(t)
 }
 
-// Patience is how long a request is tried again while no star can do it. It outlasts the lease of
-// a star that has died. To outlast back-pressure, give twice etcd's compaction interval.
+// Patience is how long a request is tried again while no server can do it. It outlasts the lease of
+// a server that has died. To outlast back-pressure, give twice the interval at which etcd compacts its history.
 func Patience(d time.Duration) Option { return func(c *Client) { c.patience = d } }
 
 // OnBackPressure makes requests wait for as long as a server answers rate_limited, whatever the
 // patience. It calls held with each such answer. Calls may be concurrent.
 func OnBackPressure(held func(answer error)) Option { return func(c *Client) { c.held = held } }
 
-// OnWait makes the patience apply also before any star has answered, as for a program that starts with its server,
-// and to stars that take requests and never answer.
+// OnWait makes the patience apply also before any server has answered, as for a program that starts with its server,
+// and to servers that take requests and never answer.
 // It calls waiting before each further attempt, with the last failure and the time since the first. Calls may be concurrent.
 func OnWait(waiting func(cause error, waited time.Duration)) Option {
 	return func(c *Client) { c.waiting = waiting }
 }
 
-// New makes a client of stars: their addresses, with commas between them. The scheme http:// may
+// New makes a client for the servers at the given addresses, separated by commas. The scheme http:// may
 // be left out.
 func New(addresses string, options ...Option) (*Client, error) {
 	c := &Client{over: newTransport(), patience: 20 * time.Second}

@@ -1,5 +1,5 @@
-// Package client speaks to the stars of a cluster, by S2's interface (package s2). It goes on by
-// itself where that is safe: with the next star, and where it was cut off.
+// Package client calls the servers of a cluster through the S2 API (package s2). After a failure it retries where
+// that is safe: it tries the next server, and continues from where it was interrupted.
 //
 //	c, err := client.New("http://a:7070,http://b:7070", client.Token(t))
 //	s := c.Stream("nova-default", "logs")
