@@ -138,7 +138,7 @@ func (r *Report) sentences() []string {
 			countOf(r.In.Records, "record"), size(r.In.Bytes), countOf(w.SlotsWritten, "shared object")),
 		fmt.Sprintf("The auditors ended %s that servers had left, and copied %s into %s.",
 			countOf(w.ChainsSettled, "write-ahead log"), size(w.SettledBytes), countOf(w.SettledOutputs, "compacted object")),
-		"  The bytes copied differ from the bytes appended, because they include the small streams, each record's header, and any shared objects of an earlier run.",
+		"  The bytes copied differ from the bytes appended, because they are compressed, and include the small streams, each record's header, and any shared objects of an earlier run.",
 		fmt.Sprintf("They cleaned up %s, and dropped expired records %s. They moved %s of live records out of mostly dead objects.",
 			countOf(w.StreamsGone, "deleted stream"), countOf(w.Retained, "time"), size(w.GCMoved)),
 		fmt.Sprintf("They deleted %s and %s that had become dead.", countOf(w.SlotsTrimmed, "shared object"), countOf(w.ObjectsReaped, "compacted object")),
