@@ -24,7 +24,7 @@ func TestAServerNamesTheSuccessorOfALostHomeFirst(t *testing.T) {
 	}{
 		{"the successor is first", "a", []string{"b", "c"}, ""},
 		{"the lost home is first", "a", []string{"a", "b", "c"}, "--lost-bucket names a"},
-		{"another is first", "a", []string{"c", "b"}, "makes bucket b the home"},
+		{"another is first", "a", []string{"c", "b"}, "makes bucket b the primary bucket"},
 		{"the successor is first at a second attempt", "b", []string{"b", "c"}, ""},
 		{"the lost home is first at a second attempt", "b", []string{"a", "b", "c"}, "--lost-bucket names a"},
 		{"another is first at a second attempt", "b", []string{"c", "b"}, "keeps its compacted objects in bucket b"},

@@ -275,7 +275,7 @@ func (s *clusterSeed) parkAndPutBack() {
 func (s *clusterSeed) watchFormat() {
 	m, cause := s.membership(), "too old"
 	if len(m.Stores) > 1 {
-		m, cause = m.WithHome("b"), "bucket b now"
+		m, cause = m.WithHome("b"), "the primary bucket is b now"
 	} else {
 		m.Upgrade.To++
 	}

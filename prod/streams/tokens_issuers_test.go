@@ -76,7 +76,7 @@ func TestAChainOfTokensIsBounded(t *testing.T) {
 		for i := range access.MaxDepth {
 			last = s.issueBy(last, fmt.Sprint(i))
 		}
-		s.expect(last, "POST /access-tokens", `{"id":"more",`+issuerScope+`}`, 403, "issue with an earlier one")
+		s.expect(last, "POST /access-tokens", `{"id":"more",`+issuerScope+`}`, 403, "issue the new token with an earlier one")
 		s.expect(s.admin, "DELETE /access-tokens/0", "", 204, "")
 		s.expect(last, "GET /streams", "", 401, "revoked")
 	})
