@@ -63,7 +63,7 @@ func ParseLoss(text string) (o Loss, err error) {
 			return Loss{parts[0], epoch, from, to + 1}, nil
 		}
 	}
-	return Loss{}, fmt.Errorf("%q names no slots: write star/epoch/slot or star/epoch/first-last", text)
+	return Loss{}, fmt.Errorf("%q names no shared objects: write SERVER/LOG/NUMBER or SERVER/LOG/FIRST-LAST, as nova lost ls prints them", text)
 }
 
 // Accepted is slots of one batch marker that an order has accepted as lost.

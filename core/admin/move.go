@@ -150,7 +150,7 @@ func (m *move) judge(r *core.Reply) (why string) {
 	case err == nil && !damaged:
 		return ""
 	case m.step > moveCreateCopy && !m.noCopy:
-		return "the home has other bytes under its key"
+		return "the primary bucket has other bytes under its key"
 	}
 	return "it is damaged"
 }

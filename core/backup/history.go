@@ -56,7 +56,7 @@ func Contradiction(row core.Row, other string) string {
 		a, errA := format.DecodeChainConst(row.Val)
 		b, errB := format.DecodeChainConst(other)
 		if errA == nil && errB == nil && a.Birth != b.Birth {
-			return cause + fmt.Sprintf("chain %q/%d was begun twice, so its records may be missing or in the wrong stream", star, epoch)
+			return cause + fmt.Sprintf("the write-ahead log %q/%d was begun twice, so its records may be missing or in the wrong stream", star, epoch)
 		}
 	}
 	return ""

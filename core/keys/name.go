@@ -20,7 +20,7 @@ const MaxName = 1024
 
 // CheckStar refuses a star's name that is empty or does not fit one component of
 // an object key. Registration calls it.
-func CheckStar(star string) error { return checkComponent("star", star) }
+func CheckStar(star string) error { return checkComponent("server", star) }
 
 // CheckBucket refuses a bucket's name that is empty or does not fit one
 // component of an object key. Stream creation calls it.

@@ -1,5 +1,5 @@
 // Package reclaim hands a settled object that nothing watches to the orphan duty
-// (docs/decisions/0240-reclaiming.md).
+// (decision 0240).
 package reclaim
 
 import (
@@ -62,9 +62,9 @@ func (m *Object) Step(t core.Turn, e *core.Env, object core.Obj, dryRun bool) co
 	name, err := keys.ParseSettled(object.Key)
 	switch {
 	case err != nil || !name.HasInc:
-		return m.stay(core.Broken, "its key is not that of a settled object")
+		return m.stay(core.Broken, "its key is not that of a compacted object")
 	case object.Store != e.Stores.Home(core.Standard):
-		return m.stay(core.Broken, "it is outside the home: nova bucket repair moves objects there")
+		return m.stay(core.Broken, "it is outside the primary bucket: nova bucket repair moves objects there")
 	}
 	shard := keys.ShardOfObject(object.Key, e.Dials.Shards)
 	intents := [2]string{keys.DueOrphan(shard, name.Derived().Key()), keys.DueOrphan(shard, object.Key)}
@@ -87,7 +87,7 @@ func (m *Object) Step(t core.Turn, e *core.Env, object core.Obj, dryRun bool) co
 			case rows[1].Outcome == core.OK:
 				return core.Done
 			case rows[0].Outcome == core.OK:
-				return m.stay(core.Again, "a rewrite may be committing it: try again later")
+				return m.stay(core.Again, "a compaction may be about to index it: try again later")
 			}
 			m.step = reclaimProbe
 		case reclaimProbe:
@@ -98,7 +98,7 @@ func (m *Object) Step(t core.Turn, e *core.Env, object core.Obj, dryRun bool) co
 			case m.probe.Found == plan.Failed:
 				return m.stay(core.Again, whyFailed)
 			case m.probe.Found == plan.Corrupted:
-				return m.stay(core.Broken, "a ref may name it, and its footer or a row does not decode: nova verify says which")
+				return m.stay(core.Broken, "the index may name it, and its footer or a row does not decode: nova verify says which")
 			case m.isDead():
 				m.step = reclaimFindCopy
 			}
@@ -118,7 +118,7 @@ func (m *Object) Step(t core.Turn, e *core.Env, object core.Obj, dryRun bool) co
 			case core.Broken:
 				return m.stay(v, m.duplicate.Why)
 			default:
-				return m.stay(v, "no other settled object was found with its records: try again once they are rewritten")
+				return m.stay(v, "no other compacted object was found with its records: try again once they are compacted")
 			}
 		case reclaimReadRestores:
 			from, end := keys.RestoredRange()

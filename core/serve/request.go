@@ -169,9 +169,9 @@ const (
 	NoStream         // no such stream
 	Deleted          // the stream is deleted; it never comes back under this id (C19)
 	NotOpen          // the star does not lead the stream: open it first
-	Held             // another star leads the stream
+	Held             // another server leads the stream
 	Undecided        // nothing definite: it may have been done, or may be done later; ask again
-	Closing          // the star is closing
+	Closing          // the server is stopping
 	Busy             // too many requests wait
 	Damaged          // a row, a footer or bytes are not what they should be
 	Malformed        // the request does not decode, or names what cannot be
@@ -183,7 +183,7 @@ const (
 	Lost             // read: the range is truly lost
 	Missing          // read: an object is not there; the plan is too old, or the promise is broken
 	Expired          // read: the plan has outlived its time
-	Gone             // the star was decommissioned: its name never serves again
+	Gone             // the server was decommissioned: its name never serves again
 	Moved            // append: the next record gets another sequence number than was expected
 	Fenced           // append: the stream has another fencing token than was expected
 	Behind           // append: an earlier chunk of the same session was refused
@@ -194,10 +194,10 @@ const (
 )
 
 var reasonNames = [reasons]string{"none", "no such stream", "the stream is deleted", "the stream is not open here", "another star leads the stream",
-	"undecided", "the star is closing", "the star is busy", "damaged", "malformed", "the address is taken", "the name cannot be a key",
+	"undecided", "the star is closing", "the server is busy", "damaged", "malformed", "the address is taken", "the name cannot be a key",
 	"the age policy is out of bounds", "beyond the end", "trimmed", "lost", "missing", "the plan has expired",
 	"the star was decommissioned: start it under another name", "the stream has moved on", "the stream has another fencing token",
-	"an earlier append of the session was refused", "nothing was appended: fewer buckets take writes than the star's --min-replicas asks for"}
+	"an earlier append of the session was refused", "nothing was appended: fewer buckets take writes than the server's --min-replicas asks for"}
 
 func (r Reason) String() string {
 	if r < reasons {

@@ -196,7 +196,7 @@ func (r *Restored) checkLog(ctx context.Context, cl *cluster.Buckets, o *Options
 	}
 	slices.Sort(v.Problems) // Several stores list the same log object.
 	if r.Losses = append(r.Losses, slices.Compact(v.Problems)...); len(v.Problems) > 0 && !o.AcceptLoss {
-		return errors.New("restore: nothing was changed: the change log is not intact")
+		return errors.New("restore: nothing was changed: the change log is not intact: put back what the report lists, or give it up with --accept-loss")
 	}
 	return ctx.Err()
 }

@@ -57,7 +57,7 @@ func (u *Usage) adviceAgainst(cause plan.Cause, c *Config) string {
 			return "raise --memory-mib, which lets more uncompacted appends wait and makes takeovers longer"
 		}
 	case plan.CauseStaging:
-		return "raise --staging-mib"
+		return "raise --staging-mib, or give the staging file a disk with more free space"
 	case plan.CauseRestart:
 		return "restart less often"
 	case plan.CauseDeletion:

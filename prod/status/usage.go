@@ -260,7 +260,7 @@ func (u *Usage) filling(c *Config, consequence string) string {
 	if u.Partial && countsOnlyRows {
 		cause, advice = "what could not be read", "check the auditors"
 	} else if u.Partial {
-		cause, advice = "what could not be read", "check the auditors, and that etcd compacts its history"
+		cause, advice = "what could not be read", "check the auditors, and that the metastore compacts its history"
 	} else if len(u.Rows) > 0 && u.Rows[0].Bytes > u.otherBytes()/2 { // Part of the rest is free space in the rows' pages.
 		cause = u.Rows[0].noun()
 		switch u.Rows[0].Kind {

@@ -12,7 +12,7 @@ import (
 // swept. No other chain can claim the stream before, and that one takes no record afterwards.
 func (s *stream) Epoch(ctx context.Context) (uint64, error) {
 	epoch, err := s.service.readEpoch(ctx, s.known.id)
-	return epoch, s.tell(err, api.ToRead, "find the epoch of")
+	return epoch, s.tell(err, api.ToRead, "find the write-ahead log of")
 }
 
 func (s *Service) readEpoch(ctx context.Context, id uint64) (uint64, error) {
