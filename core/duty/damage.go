@@ -10,7 +10,7 @@ import (
 	"nova/core/protocol"
 )
 
-// damageWatch follows the rows of damage/ (docs/decisions/0160-damage.md). The auditor that holds
+// damageWatch follows the rows of damage/ (decision 0160). The auditor that holds
 // shard 0 reads them every Dials.DamageEvery. It checks those that are new or accepted at once, and
 // all of them after plan.BetweenDamageChecks. So a row goes when its object is back, rebuilt or no
 // longer needed. Whatever fails is left to the next pass.

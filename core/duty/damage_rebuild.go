@@ -12,7 +12,7 @@ import (
 )
 
 // rebuild replaces a settled object that a RecordCheck has just found damaged, if each of its live
-// chunks has an intact copy: in the object itself, or in a source (docs/decisions/0161-rebuilds.md).
+// chunks has an intact copy: in the object itself, or in a source (decision 0161).
 // Its requests grow only with the chunks and the sources of that object.
 //
 //   - rebuildReadSources reads the rows of source/ within the object's records.

@@ -25,7 +25,7 @@ type Suspect struct {
 
 // RecordCheck looks whether the records of one span or catalog entry have an intact copy, and makes
 // their row of damage/records say so. Whoever meets a missing or damaged object runs one: a reader,
-// a rewrite, a probe, a scrub (docs/decisions/0160-damage.md).
+// a rewrite, a probe, a scrub (decision 0160).
 //
 // Done: Found is the finding. Again: an answer was not definite, or a row has changed. Broken: a row
 // does not decode.

@@ -8,7 +8,7 @@ import (
 )
 
 // lateSweep finds stragglers: writes that a store admitted in time, and that landed after the
-// duties had finished with their keys (docs/decisions/0120-stragglers.md). The auditor that holds
+// duties had finished with their keys (decision 0120). The auditor that holds
 // shard 0 sweeps once every Dials.LateSweep. Whatever fails is left to the next sweep.
 type lateSweep struct {
 	task

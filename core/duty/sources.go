@@ -10,7 +10,7 @@ import (
 )
 
 // A source is a settled object or some slots that a rewrite has copied records from. Until it is deleted,
-// a row of source/ describes it (docs/decisions/0161-rebuilds.md). Before a duty deletes a source, it has
+// a row of source/ describes it (decision 0161). Before a duty deletes a source, it has
 // the rewrite's output checked (outputCheck), and makes sure that no rebuild needs the source (findHold).
 
 // source is a decoded row of source/.

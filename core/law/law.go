@@ -11,7 +11,7 @@ import (
 // Law is the number of a law.
 type Law uint8
 
-// The laws. The package comment and docs/internals/laws.md say what each asks for.
+// The laws. The package comment and docs/internals/simulator.md#the-invariants say what each asks for.
 const (
 	Contract  Law = iota // also: machines keep the contracts of package core
 	Watched              // no bytes without a watcher

@@ -1,5 +1,5 @@
 // Package mirror decides what a copy of a cluster's objects holds, and what may be removed from it
-// (docs/decisions/0280-copies-of-the-objects.md). It is pure: prod/mirror sends the requests.
+// (decision 0280). It is pure: prod/mirror sends the requests.
 //
 // # Objects
 //

@@ -13,7 +13,7 @@ import (
 const mostChecked = 1 << 20
 
 // SourceWrites is the part of a commit that records the output's sources, and asks for its check
-// (docs/decisions/0161-rebuilds.md). It puts a row for the slots, one for each replaced object, and
+// (decision 0161). It puts a row for the slots, one for each replaced object, and
 // one for the check.
 func SourceWrites(d *core.Dials, o *Output, du *DurableObject) (writes []core.Write) {
 	check := checkOf(d, du)

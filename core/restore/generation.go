@@ -11,7 +11,7 @@ import (
 
 // chooseGeneration takes the number after the highest that the stores have, and renews the claim before it is used.
 // A restore that takes the metastore later also lists later, and so chooses no lower number: a stalled one does not
-// end its successor's cluster. docs/decisions/0120-stragglers.md has the two exceptions.
+// end its successor's cluster. decision 0120 has the two exceptions.
 func (r *Restore) chooseGeneration(t core.Turn, e *core.Env, o *Order) (restoreStep, core.Verdict) {
 	highest, v := r.newestGeneration(t, o.all(e), max(r.taken, r.Report.Backup.Generation))
 	if v == core.Done {

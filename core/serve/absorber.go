@@ -13,7 +13,7 @@ import (
 //
 // An absorb writes two rows for each stream, however many chunks it has. So a star whose absorbs
 // exceed Dials.AbsorbRate waits until its average is back at that rate, and then absorbs all that
-// has come as one long batch (docs/decisions/0180-absorb-by-load.md).
+// has come as one long batch (decision 0180).
 type absorber struct {
 	backlog []protocol.SlotFooter // committed and not absorbed, ascending from the checkpoint; immutable
 	weight  int64                 // of the backlog: see plan.SlotWeight

@@ -1,5 +1,5 @@
 // Package witness keeps the erasure time of a cluster: no object has a record of any stream that was deleted
-// before that time (docs/decisions/0370-the-erasure-time.md). It is an addition to the specification. It only
+// before that time (decision 0370). It is an addition to the specification. It only
 // observes the duties, and writes one row, keys.ErasedKey, which holds no name.
 //
 //	watch.go    the loop: who looks, what holds the time back, and what is saved

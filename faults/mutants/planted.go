@@ -32,7 +32,7 @@ import (
 // function the whole file is searched. One of the edits calls core.Planted, so that a run
 // can tell "never reached" from "not noticed". Several laws have blanks between them: any
 // of them must notice. A line `with:` has flags for the simulator's run. Lines `killed-by:`
-// name what must kill the mutant, if not seeds alone: see faults/planted/README.md.
+// name what must kill the mutant, if not seeds alone: see CONTRIBUTING.md#add-a-mutant.
 type Planted struct {
 	Name   string // of its file, without .txt
 	Breaks string

@@ -83,7 +83,7 @@ func (h *harmed) isAbsorbed(key string) bool {
 }
 
 // harm removes a random object, or changes one of its bytes. It spares the last replica of a slot
-// that is not absorbed, and near an outage every replica of it: docs/internals/laws.md has these limits.
+// that is not absorbed, and near an outage every replica of it: docs/internals/simulator.md#the-invariants has these limits.
 func (h *harmed) harm(nearOutage bool) {
 	files := h.files([]string{"chain/*/*/*", "data/*/*/*/*"}[rand.N(2)])
 	if len(files) == 0 {

@@ -11,7 +11,7 @@ import (
 	"nova/sim/world"
 )
 
-// The thresholds of core/duty/README.md, and the times of docs/deleting.md.
+// The thresholds of docs/internals/protocols.md#vocabulary, and the times of docs/deleting.md.
 const (
 	largeChunk  = 256 << 10
 	sizeTrigger = 8 << 20
