@@ -103,8 +103,8 @@ When CMD fails or is stopped
 
 The shell of CMD
   The shell has the options -e and -o pipefail. It is /bin/sh, or bash if /bin/sh lacks pipefail, as in
-  Debian 12. If neither has it, the worker refuses a CMD with a |. Nova's image has no shell, so copy
-  nova into the image of your program.
+  Debian 12. If neither has it, the worker refuses a CMD with a |. Nova's image has no shell, so
+  copy nova into the image of your program.
 
 The file of positions
   FILE takes about 150 bytes for each stream. With a new FILE, the worker repeats every record. The
