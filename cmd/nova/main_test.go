@@ -121,7 +121,7 @@ func TestWrongCommandLinesAreRefused(t *testing.T) {
 		{"auditor --auditor-read-grace 5m", 2, "give a time of at least 10m0s"},
 		{"verify --auditor-orphan-grace 1m", 2, "orphan grace is 60000 ms and must exceed the request lifetime"},
 		{"star --class gold", 2, `"gold" is no storage class: choose standard or express`},
-		{"star --star=", 2, "star name"},
+		{"star --star=", 2, "server name"},
 		{"star --log-level loud", 2, `--log-level "loud"`},
 		{"auditor --log-format xml", 2, `--log-format "xml"`},
 		{"auditor --fetch-cache-mib 0", 2, "--fetch-cache-mib is 0"},

@@ -72,7 +72,7 @@ func TestFleetOfTheOperatorsPage(t *testing.T) {
 	out := runFleet(t, scriptOf(t, "../../docs/operations/fleet.md")+scriptOf(t, "../../docs/monitor.md"))
 	for _, want := range []string{
 		"(?m)^HEALTHY ", "star-1 +alive", "star-2 +alive", "star-3 +alive", "auditor-1-", "auditor-2-", "auditor-3-",
-		"(?m)^hello$", "record nova-default/logs@0: alive", "all duties paused by", "no longer paused",
+		"(?m)^hello$", "record nova-default/logs@0: alive", "all background jobs paused by", "no longer paused",
 	} {
 		if !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("nothing printed is like %q", want)

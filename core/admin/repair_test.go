@@ -96,8 +96,8 @@ func TestRepairKeepsWhatItCannotCheck(t *testing.T) {
 		harm func(*misplaced)
 		why  string
 	}{
-		"a record in the home": {func(m *misplaced) { m.PutObject(m.home, strings.Replace(m.body, "two", "twx", 1)) }, "the home has other bytes"},
-		"the tail in the home": {func(m *misplaced) { m.PutObject(m.home, m.body+"x") }, "the home has other bytes"},
+		"a record in the home": {func(m *misplaced) { m.PutObject(m.home, strings.Replace(m.body, "two", "twx", 1)) }, "the primary bucket has other bytes"},
+		"the tail in the home": {func(m *misplaced) { m.PutObject(m.home, m.body+"x") }, "the primary bucket has other bytes"},
 		"a record":             {func(m *misplaced) { m.PutObject(m.from, strings.Replace(m.body, "one", "onx", 1)) }, "damaged"},
 		"the tail":             {func(m *misplaced) { m.PutObject(m.from, m.body[:len(m.body)-1]) }, "damaged"},
 	} {

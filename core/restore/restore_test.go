@@ -103,7 +103,7 @@ func TestAnOpenChainWithoutAStoreIsCut(t *testing.T) {
 			return mint.Step(t, e, "other", core.Express, core.Version{Key: keys.Star("other")}, []core.Store{"b"})
 		})
 		c.Meta = world.Meta{}
-		if report, v := c.restore(order); v != core.Broken || !strings.Contains(strings.Join(report.Losses, "\n"), `every store of chain "other"`) {
+		if report, v := c.restore(order); v != core.Broken || !strings.Contains(strings.Join(report.Losses, "\n"), `every bucket of the write-ahead log "other"`) {
 			t.Fatalf("the restore ends %s with the losses %q, want it to stop and name the chain", v, report.Losses)
 		}
 		order.AcceptLoss = true
@@ -128,7 +128,7 @@ func TestALossNeedsAPerson(t *testing.T) {
 		"a mint": {func(c *cluster, id uint64) {
 			c.fill(id, 8)
 			c.remove(c.newestLog())
-		}, `lacks chain "s"/1`, 8},
+		}, `lacks the write-ahead log "s"/1`, 8},
 		"a create": {func(c *cluster, id uint64) {
 			c.remove(c.newestLog())
 			c.fill(id, 8)
@@ -195,7 +195,7 @@ func TestAFenceAloneIsNoSignOfALostLogObject(t *testing.T) {
 			test.put(c, c.create("s"))
 			c.Meta = world.Meta{}
 			report, v := c.restore(Order{AcceptLoss: test.lost})
-			if v != core.Done || report.Chains != 1 || strings.Contains(strings.Join(report.Losses, "\n"), "lacks chain") != test.lost {
+			if v != core.Done || report.Chains != 1 || strings.Contains(strings.Join(report.Losses, "\n"), "lacks the write-ahead log") != test.lost {
 				t.Fatalf("the restore ends %s with %d chains and the losses %q", v, report.Chains, report.Losses)
 			}
 			c.verify()

@@ -47,11 +47,11 @@ func TestAStreamOverThreeChainsKeepsItsIntactRecords(t *testing.T) {
 		slot   string   // is lost
 		losses []string
 	}{
-		"a cut":            {[]uint64{2}, "", []string{"lacks the cut"}},
-		"two cuts":         {[]uint64{3}, "", []string{"lacks the cut"}},
+		"a cut":            {[]uint64{2}, "", []string{"lacks the end of a write-ahead log"}},
+		"two cuts":         {[]uint64{3}, "", []string{"lacks the end of a write-ahead log"}},
 		"a first slot":     {[]uint64{1, 2}, keys.Slot("s1", 1, 0), []string{"is missing", "records 0 to 0 "}},
 		"a last slot":      {[]uint64{1, 2}, keys.Slot("s1", 1, 7), []string{"is missing", "records 7 to 7 "}},
-		"a cut and a slot": {[]uint64{2}, keys.Slot("s1", 1, 2), []string{"is missing", "records 2 to 2 ", "lacks the cut"}},
+		"a cut and a slot": {[]uint64{2}, keys.Slot("s1", 1, 2), []string{"is missing", "records 2 to 2 ", "lacks the end of a write-ahead log"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
@@ -93,7 +93,7 @@ func TestADamagedHeadIsRebuilt(t *testing.T) {
 		}
 		c.Land(core.Txn(core.Put(keys.ChainHead("s", 1), "damaged")))
 		c.backUp()
-		c.restoreWith(`head of chain "s"/1`)
+		c.restoreWith(`state of the write-ahead log "s"/1`)
 		c.wantEnd(id, 40)
 		c.verify()
 	}

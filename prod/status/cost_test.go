@@ -78,7 +78,8 @@ func TestTheStatusNamesTheSettingAgainstTheCommonestCause(t *testing.T) {
 		"0 full compactions in 24 hours" + rest:                       nil,
 		"2 full compactions in 24 hours (by cause: restart 2)" + rest: {plan.CauseRestart: 2},
 		"42 full compactions in 24 hours (by cause: deletion 39, staging 3)" + rest + ". For fewer full compactions, raise --erasure-delay": {plan.CauseStaging: 3, plan.CauseDeletion: 39},
-		"51 full compactions in 24 hours (by cause: slots 48, staging 3)" + rest + ". For fewer full compactions, raise --staging-mib":      {plan.CauseStaging: 3, plan.CauseSlots: 48},
+		"51 full compactions in 24 hours (by cause: slots 48, staging 3)" + rest + ". For fewer full compactions, raise --staging-mib, " +
+			"or give the staging file a disk with more free space": {plan.CauseStaging: 3, plan.CauseSlots: 48},
 	} {
 		u := Usage{Rows: []RowUsage{{Kind: "spans", Rows: 7}}}
 		u.price(nil)

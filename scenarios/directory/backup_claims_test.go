@@ -36,7 +36,7 @@ func TestOnlyWrongOrMissingBytesSpoilACopy(t *testing.T) {
 	settled := r.files("data/objects/local/*/data/*/*/*/*")[0]
 	unnamed := settled[:len(settled)-4] + "ffff"
 	must(t, os.WriteFile(unnamed, []byte("damaged"), 0o600))
-	r.run(true, "no ref names it", r.copyArgs("data", "copy")...)
+	r.run(true, "the copy's index does not name it", r.copyArgs("data", "copy")...)
 	must(t, os.Remove(unnamed))
 
 	foreign := append(r.scatter("copy", "Thumbs.db"), r.scatter("data/objects", "desktop.ini")...)

@@ -81,7 +81,7 @@ func TestABackupCopyHarmsNothing(t *testing.T) {
 	r.run(true, "", "backup", "now", "--data", r.path("data"))
 	r.awaitStatus("data", "none: this disk holds the only copy of the records")
 	r.awaitStatus("data", "they are of the metastore, and hold no records")
-	r.awaitStatus("data", "is the cluster's  directory "+r.path("data/objects"))
+	r.awaitStatus("data", "belongs to this cluster  directory "+r.path("data/objects"))
 	r.run(false, "is within --data", r.copyArgs("data", "data/objects/copy")...)
 	r.run(false, "whose parent must exist", r.copyArgs("data", "unmounted/copy")...)
 

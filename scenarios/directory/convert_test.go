@@ -59,7 +59,7 @@ func TestADirectoryIsConvertedThroughKills(t *testing.T) {
 			server.Kill()
 
 			c.nova = c.current
-			c.refused(c.prepare("--local-dials"), "never changes")
+			c.refused(c.prepare("--local-dials"), "which cannot change")
 			c.nova = c.earlier // A refused start has left the directory to it.
 			c.start(c.prepare()).Kill()
 

@@ -91,7 +91,7 @@ func (x *twins) finish() (reports [2]report) {
 			n, _ := strconv.Atoi(found[1]) // Only "the first line" has no number.
 			return max(n, 1)
 		}
-		reports[i] = report{number(`the first (\d*) ?lines? `), number(`the next (\d+) may be in`)}
+		reports[i] = report{number(`the first (\d*) ?lines? `), number(`the next (\d+) may be stored`)}
 	}
 	return reports
 }

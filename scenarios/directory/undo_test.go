@@ -247,5 +247,5 @@ func TestDroppedSlotsAreListed(t *testing.T) {
 	}
 	r.run(true, "--dropped", "lost", "ls", "--data", r.path("data"))
 	r.awaitStatus("data", "nova lost ls --dropped")
-	r.run(true, "An intact slot stays until then", "why", key, "--data", r.path("data"))
+	r.run(true, "An intact object stays until then", "why", key, "--data", r.path("data"))
 }

@@ -221,7 +221,7 @@ func (o *repairer) judgeLeft(got admin.Reclaimed, leaks []leak, dryRun bool) err
 		kept := slices.IndexFunc(got.Kept, func(k admin.KeptObject) bool { return k.Store == l.Store && k.Key == l.Key })
 		switch {
 		case kept < 0 || !l.garbage:
-		case strings.Contains(got.Kept[kept].Why, "a rewrite may be committing it"):
+		case strings.Contains(got.Kept[kept].Why, "a compaction may be about to index it"):
 			return errTooEarly
 		default:
 			return fmt.Errorf("it keeps %s: %s", l.Key, got.Kept[kept].Why)

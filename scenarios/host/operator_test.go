@@ -242,7 +242,7 @@ func (o *operation) moveHome() {
 	o.amidHavoc(func() { o.add(5) })
 	o.stopUsers()
 	options := admin.RetireOptions{Bucket: home, Force: true}
-	if said := o.dryRun(options); !strings.Contains(said.Refusal, "stop every star and auditor") {
+	if said := o.dryRun(options); !strings.Contains(said.Refusal, "stop every server and auditor") {
 		o.t.Errorf("beside running processes a dry run says %+v", said)
 	}
 	o.serving.end()

@@ -56,7 +56,7 @@ func TestRestoreFromDamagedBuckets(t *testing.T) {
 		"log-accepted":  {damage: keys.LogsPrefix, order: corerestore.Order{AcceptLoss: true}, losses: 1},
 		"bucket-away":   {hang: "exp", fails: "nothing was changed: bucket exp does not answer"},
 		"bucket-lost":   {hang: "std2", order: lost("std2")},
-		"home-lost":     {hang: "std", order: lost("std"), fails: "held all settled objects"},
+		"home-lost":     {hang: "std", order: lost("std"), fails: "held all compacted objects"},
 		"wrong-cluster": {cluster: "another", fails: "--cluster"},
 	} {
 		t.Run(name, func(t *testing.T) {

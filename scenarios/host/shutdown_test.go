@@ -31,7 +31,7 @@ func TestAStarEndsAfterItsPolls(t *testing.T) {
 		var polled atomic.Bool
 		config := r.config(&process{name: "namesake"})
 		config.Log = slog.New(slog.NewTextHandler(writerFunc(func(line []byte) {
-			if bytes.Contains(line, []byte("another process has this star's name")) {
+			if bytes.Contains(line, []byte("another process has this server's name")) {
 				close(polling)
 				time.Sleep(time.Millisecond)
 				polled.Store(true)

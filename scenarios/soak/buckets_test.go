@@ -109,9 +109,9 @@ func TestBucketOrder(t *testing.T) {
 	tier.Soak(t)
 	b := newTwoBuckets(t)
 	for _, command := range [][]string{{"auditor"}, {"star", "--listen=127.0.0.1:0"}, {"verify"}, {"init"}, {"bucket", "repair"}} {
-		b.run(false, "keeps its settled objects in bucket nova-standard", append(command, localDials, otherOrder)...)
+		b.run(false, "keeps its compacted objects in bucket nova-standard", append(command, localDials, otherOrder)...)
 	}
-	b.run(false, "give the home as the first --standard-bucket", "auditor", localDials, "--standard-bucket="+secondBucket)
+	b.run(false, "give the primary bucket as the first --standard-bucket", "auditor", localDials, "--standard-bucket="+secondBucket)
 
 	old := b.Auditor(novabin.Release(t, releaseWithoutHomeCheck), "old", localDials, otherOrder)
 	b.add("kept", 0, 100)
@@ -124,7 +124,7 @@ func TestBucketOrder(t *testing.T) {
 	b.reads("kept", 0, 0, s2.CodeUnavailable)
 	b.says(true, "run nova bucket repair", "bucket", "ls")
 	b.says(true, "and moved 0", "bucket", "repair", "--dry-run")
-	b.says(true, "outside the home", "bucket", "repair")
+	b.says(true, "outside the primary bucket", "bucket", "repair")
 	b.reads("kept", 0, 100, "")
 	await(t, "only the live object is left", func() bool { return b.files(homeBucket, anySettled) == 1 && b.files(secondBucket, anySettled) == 0 })
 	b.says(true, "every invariant holds", "verify")
@@ -152,7 +152,7 @@ func TestBucketGone(t *testing.T) {
 	b.reads("kept", 0, 20, "")
 	b.says(true, "every invariant holds", "verify")
 	b.star.Stop()
-	b.says(true, "star star is decommissioned", "node", "decommission", "--star=star", "--wait")
+	b.says(true, "server star is decommissioned", "node", "decommission", "--star=star", "--wait")
 
 	auditor.Stop()
 	b.DeleteEtcd()

@@ -91,7 +91,7 @@ func TestPostgresServerWithoutItsBucketStepsAside(t *testing.T) {
 	mend := victim.LoseStore(false)
 	load.ReadFrom(c.Client(time.Minute, other))
 	expectAppends(t, load)
-	c.awaitStatus(`(?s)serve-1-standard has stepped aside, because it cannot use the bucket nova-standard.*serve-2-standard +serving, leads 4 active`)
+	c.awaitStatus(`(?s)serve-1-standard has stepped aside, because it cannot use the bucket nova-standard.*serve-2-standard +alive, standard; serving, leads 4 active`)
 	await(t, "only the other auditor is registered", func() bool { return c.Rows("auditor/serve-1") == 0 && c.Rows("auditor/serve-2") == 1 })
 	if status, text := get(t, victim.URL+"/readyz", ""); status != http.StatusServiceUnavailable || strings.Contains(text, "nova-standard") {
 		t.Errorf("/readyz tells clients %d %s", status, text)
@@ -178,7 +178,7 @@ func TestPostgresStreamsStayTogetherOnRequest(t *testing.T) {
 	c.start(c.servers[:2]...)
 	load := c.NewLoad(c.Client(time.Minute, c.servers[1]), streams)
 	expectAppends(t, load)
-	c.awaitStatus(fmt.Sprintf(`serve-1-standard +serving, leads %d active`, streams))
+	c.awaitStatus(fmt.Sprintf(`serve-1-standard +alive, standard; serving, leads %d active`, streams))
 	if slots := c.servers[1].Requests()["PUT slot"]; slots > 0 || c.servers[1].Metric("nova_forwarded_requests_total") < streams {
 		t.Errorf("the younger server has written %d slots, and should only forward", slots)
 	}

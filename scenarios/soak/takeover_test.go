@@ -191,7 +191,7 @@ func TestATakeoverAfterAStopKeepsThePauses(t *testing.T) {
 	s.server.Stop()
 
 	next := s.takeOver(1)
-	if log := s.logOf(next); strings.Contains(log, "left, because") || !strings.Contains(log, "0 later changes, and 0 records in 0 slots") {
+	if log := s.logOf(next); strings.Contains(log, "left, because") || !strings.Contains(log, "0 later changes, and 0 records in 0 shared objects") {
 		t.Errorf("the restore has waited, or had something to replay:\n%s", log)
 	}
 	load.ReadFrom(s.Client(time.Minute, next))

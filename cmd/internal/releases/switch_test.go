@@ -54,7 +54,7 @@ func TestTheSwitch(t *testing.T) {
 	fails(upgrade.Run(t.Context(), without, f.options()), "nova-express")
 	must(t, os.Rename(marks[0]+"-", marks[0]))
 	register()
-	fails(f.upgrade(), "star old")
+	fails(f.upgrade(), "server old")
 	refusesToServe("format 1")
 
 	stop()
@@ -64,7 +64,7 @@ func TestTheSwitch(t *testing.T) {
 			register()
 		}
 	}
-	fails(upgrade.Run(t.Context(), f.config, racing), "star old")
+	fails(upgrade.Run(t.Context(), f.config, racing), "server old")
 	refusesToServe("an unfinished upgrade to format " + format.Newest().String())
 
 	stop()

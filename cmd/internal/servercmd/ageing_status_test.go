@@ -32,7 +32,7 @@ func TestTheStatusCountsTheRoundsOfEarlierProcesses(t *testing.T) {
 		}
 		var text strings.Builder
 		s.must(status.Print(&text))
-		for _, want := range []string{"1 round in 24 hours (restart 1), 3 objects; 0 rows wait", "at the average rate of the last"} {
+		for _, want := range []string{"1 full compaction in 24 hours (by cause: restart 1), 3 objects written; 0 uncompacted appends wait", "at the average rate of the last"} {
 			if !strings.Contains(text.String(), want) {
 				t.Errorf("the status lacks %q:\n%s", want, &text)
 			}

@@ -208,7 +208,7 @@ func TestDemoOnADistantStore(t *testing.T) {
 			if w := r.Work; w.SlotsTrimmed == 0 || w.ObjectsReaped == 0 || w.GCMoved == 0 || w.Retained == 0 {
 				t.Errorf("a kind of work is missing: %+v", w)
 			}
-			mustSay(t, progress.String(), " s "+says+" this machine's", "will take about", "Not tried: a duty's multipart upload")
+			mustSay(t, progress.String(), " s "+says+" this machine's", "will take about", "Not tried: a multipart upload by the auditor")
 			d.mustBeAsBefore("")
 		})
 	}
