@@ -125,7 +125,7 @@ func TestServeStarts(t *testing.T) {
 
 	s.server.Stop()
 	s.refused("give --bucket served", "--bucket", "empty")
-	s.refused("bucket nova-standard is none of", "--bucket", "nova-standard")
+	s.refused("bucket nova-standard does not belong to", "--bucket", "nova-standard")
 	if left := s.objects("empty"); len(left) > 0 {
 		t.Errorf("a refused bucket has %v", left)
 	}
