@@ -175,7 +175,7 @@ func (d *deploys) mistakes() []mistake {
 		{"--lost-bucket", func(l *launch) {
 			l.config.Buckets[core.Express], l.server.Options.Lost = append(slices.Clone(l.config.Buckets[core.Express]), "gone"), []core.Store{"gone"}
 		}},
-		{"shards", func(l *launch) { l.config.Dials.Shards = cluster.Local().Shards }},
+		{"parts, which cannot change", func(l *launch) { l.config.Dials.Shards = cluster.Local().Shards }},
 		{"quota", func(l *launch) { l.config.EtcdQuota = 1 }},
 		{"lacks an ability", denying(func(r *http.Request) bool { return r.Method == http.MethodDelete || r.URL.Query().Has("delete") })},
 		{"permission to write", denying(func(r *http.Request) bool { return r.Method == http.MethodPut })},
@@ -183,7 +183,7 @@ func (d *deploys) mistakes() []mistake {
 		{"--cluster", func(l *launch) { l.server.Options.Cluster = "mistyped" }},
 	}
 	if standard := d.shape.buckets[core.Standard]; len(standard) > 1 {
-		all = append(all, mistake{"home", func(l *launch) { l.config.Buckets[core.Standard] = slices.Concat(standard[1:], standard[:1]) }})
+		all = append(all, mistake{"primary bucket", func(l *launch) { l.config.Buckets[core.Standard] = slices.Concat(standard[1:], standard[:1]) }})
 	}
 	return all
 }
