@@ -134,7 +134,7 @@ func (w *Writer) takeAcks(ctx context.Context, from io.Reader) error {
 		}
 		ack, err := s2.DecodeAppendAck(f.Body)
 		if err != nil || w.isIdle() {
-			return fmt.Errorf("the server acknowledges what was not sent: %v", err)
+			return fmt.Errorf("the server acknowledges what was not sent: %v", err) //nolint:errorlint // It may be nil, and callers must not match it.
 		}
 		w.acked(ack.Start, ack.End)
 	}

@@ -146,13 +146,13 @@ func (s *Status) printParts(w io.Writer) {
 		_, _ = fmt.Fprintf(w, "%s\t%s\n", head(i, label), human.EscapeLine(strings.TrimSpace(server.Name+"  "+server.Text)))
 	}
 	if len(servers) == 0 {
-		fmt.Fprintf(w, "%s\tnone\n", label)
+		_, _ = fmt.Fprintf(w, "%s\tnone\n", label)
 	}
 	for i, a := range s.auditorLines() {
 		_, _ = fmt.Fprintf(w, "%s\t%s  %s\n", head(i, "auditors"), human.Quote(a.Name), a.Text)
 	}
 	if len(s.Auditors) == 0 && !s.single {
-		fmt.Fprintf(w, "auditors\tnone\n")
+		_, _ = fmt.Fprintf(w, "auditors\tnone\n")
 	}
 }
 
@@ -260,7 +260,7 @@ func (s *Status) printDuties(b io.Writer) error {
 		return nil
 	}
 	w := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "JOB\tSTATE\tDUE\tOLDEST\tDONE AN HOUR\tNEXT\tWHAT IT DOES")
+	_, _ = fmt.Fprintln(w, "JOB\tSTATE\tDUE\tOLDEST\tDONE AN HOUR\tNEXT\tWHAT IT DOES")
 	for i := range duties {
 		d := &duties[i]
 		oldest, rate, next := "-", "-", "-"
@@ -276,7 +276,7 @@ func (s *Status) printDuties(b io.Writer) error {
 		case d.Next > 0:
 			next = When(d.Next, s.At)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", d.Name, d.State, d.Due, oldest, rate, next, d.About)
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", d.Name, d.State, d.Due, oldest, rate, next, d.About)
 	}
 	return w.Flush()
 }
@@ -288,19 +288,19 @@ func (s *Status) printSpace(b io.Writer) error {
 	if !x.Exact {
 		about = "about "
 	}
-	fmt.Fprintf(w, "live\t%s%s\tin compacted objects, and %s more in shared objects, to be compacted\n", about, Bytes(x.Settled), Bytes(x.InSlots))
+	_, _ = fmt.Fprintf(w, "live\t%s%s\tin compacted objects, and %s more in shared objects, to be compacted\n", about, Bytes(x.Settled), Bytes(x.InSlots))
 	for i, g := range x.Garbage {
 		size := Bytes(g.Bytes).String()
 		if g.Bytes >= 0 {
 			size = about + size
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s: %s\n", head(i, "garbage"), size, g.What, goes(&g, s.At))
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s: %s\n", head(i, "garbage"), size, g.What, goes(&g, s.At))
 	}
 	if len(x.Garbage) == 0 {
-		fmt.Fprintf(w, "garbage\tnone\t\n")
+		_, _ = fmt.Fprintf(w, "garbage\tnone\t\n")
 	}
 	if x.Stays > 0 {
-		fmt.Fprintf(w, "stays\t%s%s\tdead parts of objects that are mostly alive: not worth compacting\n", about, Bytes(x.Stays))
+		_, _ = fmt.Fprintf(w, "stays\t%s%s\tdead parts of objects that are mostly alive: not worth compacting\n", about, Bytes(x.Stays))
 	}
 	return w.Flush()
 }

@@ -78,7 +78,9 @@ func TestTheAdviceAroundAnUndoWorks(t *testing.T) {
 	short := r.fillStream(u.server, "short", texts(1)...)
 	_, err = short.Append(t.Context(), client.Batch{Records: texts(2)})
 	must(t, err)
-	await(t, "the slots are absorbed", func() bool { return strings.Contains(r.run(true, "", local("why", "short")...), "below number 3 are indexed") })
+	await(t, "the slots are absorbed", func() bool {
+		return strings.Contains(r.run(true, "", local("why", "short")...), "below number 3 are indexed")
+	})
 	undo = printed(t, u.call(true, "To undo this", "stream", "delete", "short"))
 	r.run(true, "", local("backup", "now")...)
 	slots := r.files("data/objects/local/*/chain/*/*/*")
