@@ -19,7 +19,7 @@ func TestAdviceIsRecorded(t *testing.T) {
 		"Defragment": Defragment, "CompactMore": CompactMore, "StartCompaction": StartCompaction, "RaiseQuota": RaiseQuota,
 		"AllowStatus": AllowStatus, "KeepHistory": KeepHistory, "MakeRoom": MakeRoom, "MoreAuditors": MoreAuditors,
 		"StartAuditor": StartAuditor, "StartStar": StartStar, "NameStars": NameStars, "FindEtcd": FindEtcd,
-		"AgreeOnDials": AgreeOnDials, "FindMetastore": FindMetastore, "MakeCluster": MakeCluster, "OtherMetastore": OtherMetastore,
+		"AgreeOnDials": AgreeOnDials, "FindMetastore": FindMetastore, "AwaitRestore": AwaitRestore, "MakeCluster": MakeCluster, "OtherMetastore": OtherMetastore,
 		"AddBucket": AddBucket, "ShareBucket": ShareBucket, "Restore": Restore, "RestoreInPlace": RestoreInPlace, "RestoreAgain": RestoreAgain,
 		"StopRunning": StopRunning, "LostBucket": LostBucket, "AfterRestore": AfterRestore,
 	}

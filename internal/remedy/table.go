@@ -36,8 +36,10 @@ var (
 	StartAuditor = Advice{usual: "Start one: `nova auditor`", serve: stillStarting, postgres: "Start nova serve, or in a fleet `nova auditor`"}
 	StartStar    = Advice{usual: "Start one: `nova star`", serve: stillStarting, postgres: "Start nova serve, or in a fleet `nova star`"}
 	NameStars    = Advice{usual: "each server needs its own name: give another --star", serve: "that takes a few seconds after a crash"}
-	FindEtcd     = Advice{usual: "does it run? --etcd names another", directory: "does nova serve run with this --data?"}
+	FindEtcd     = Advice{usual: "does it run? --etcd names another", directory: "the server is probably not running: start nova serve with this --data"}
 )
+
+const restoreMayRun = "a restore may be running. If so, try again when it has ended. "
 
 // Making a cluster, and finding it.
 var (
@@ -50,6 +52,13 @@ var (
 		postgres:      "give its --postgres and --postgres-schema if it is the one that is meant, run `nova restore` if that is lost, or run `nova init --beside` --name NAME for a second cluster in the same bucket",
 		directory:     "if the directory was lost, and no other nova serve uses the bucket, start with --restore; otherwise check --data and --bucket",
 		servePostgres: "if the database was lost, start with --restore; otherwise check --postgres and --bucket",
+	}
+	// AwaitRestore is FindMetastore for a process that only opens the cluster, while another may be about to restore it.
+	AwaitRestore = Advice{
+		usual:         restoreMayRun + "Otherwise " + FindMetastore.usual,
+		postgres:      restoreMayRun + "Otherwise " + FindMetastore.postgres,
+		directory:     restoreMayRun + "Otherwise check --data",
+		servePostgres: FindMetastore.servePostgres,
 	}
 	MakeCluster = Advice{
 		usual:         "make one with `nova init` --name NAME, bring a lost one back with `nova restore`, or give the --etcd and --etcd-prefix of the one that is meant",

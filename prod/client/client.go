@@ -235,6 +235,14 @@ type unreached struct {
 
 func (u *unreached) Unwrap() error { return u.error }
 
+// Error leaves out the code and the status, which only tell programs that nothing was done: no server has sent them.
+func (u *unreached) Error() string {
+	if coded, ok := errors.AsType[*s2.Error](u.error); ok {
+		return human.EscapeLine(coded.Message)
+	}
+	return u.error.Error()
+}
+
 // As also finds a certificate's error.
 func (u *unreached) As(target any) bool {
 	certificate, ok := target.(**tls.CertificateVerificationError)

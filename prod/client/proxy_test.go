@@ -123,7 +123,7 @@ func TestOnlyAStarsResponseIsASuccess(t *testing.T) {
 		{401, "text/html", page, "sign-in page"},
 		{413, "text/html", "<html>too large</html>", "client_max_body_size"},
 		{502, "text/html", "<html>bad</html>", "no response from the server"},
-		{400, "text/plain", "Client sent an HTTP request to an HTTPS server.\n", "to an HTTPS server"},
+		{400, "text/plain", "Unknown host.\n", "Unknown host"},
 	} {
 		writes, reads := calls(t.Context(), connect(t, listen(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", c.kind)

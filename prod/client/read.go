@@ -10,6 +10,7 @@ import (
 	"iter"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"nova/prod/s2"
@@ -108,7 +109,10 @@ func (s *Stream) ReadBatches(ctx context.Context, options ...ReadOption) iter.Se
 			}
 			s.c.leaveAfter(ctx, r.sent, err)
 			if err = a.again(ctx, err); err != nil {
-				yield(nil, fmt.Errorf("read stream %s/%s: %w", s.basin, s.name, err))
+				if doing := fmt.Sprintf("read stream %s/%s: ", s.basin, s.name); !strings.HasPrefix(err.Error(), doing) { // A server may have said it.
+					err = fmt.Errorf("%s%w", doing, err)
+				}
+				yield(nil, err)
 				return
 			}
 		}

@@ -283,7 +283,27 @@ func CheckUnused(ctx context.Context, s *store.Store, c format.Cluster) error {
 	if len(others) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s holds %s: %w", nameIn(s.Endpoint(), s.Bucket()), listClusters(others), ErrOnlyInBucket)
+	found := holding(s, others)
+	return &onlyInBucket{found, found + ": " + ErrOnlyInBucket.Error()}
+}
+
+// holding says which clusters a bucket holds.
+func holding(s *store.Store, clusters []format.Cluster) string {
+	return nameIn(s.Endpoint(), s.Bucket()) + " holds " + listClusters(clusters)
+}
+
+// onlyInBucket is ErrOnlyInBucket in words that fit the state of the metastore.
+type onlyInBucket struct{ found, text string }
+
+func (e *onlyInBucket) Error() string { return e.text }
+func (e *onlyInBucket) Unwrap() error { return ErrOnlyInBucket }
+
+// OfEmptyMetastore rewords an ErrOnlyInBucket of Init for a caller who knows that the named metastore is empty.
+func OfEmptyMetastore(err error, name string) error {
+	if e, ok := errors.AsType[*onlyInBucket](err); ok {
+		return &onlyInBucket{e.found, "the metastore in " + name + " is empty, but " + e.found}
+	}
+	return err
 }
 
 // ErrOnlyInBucket says that a bucket holds a cluster that the metastore does not.

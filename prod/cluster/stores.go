@@ -105,7 +105,8 @@ func noClusterError(ctx context.Context, stores []*store.Store) error {
 	for _, s := range stores {
 		others, err := s.Clusters(ctx)
 		if len(others) > 0 {
-			return fmt.Errorf("the metastore holds no cluster, and %s holds %s: %w", nameIn(s.Endpoint(), s.Bucket()), listClusters(others), ErrOnlyInBucket)
+			found := holding(s, others)
+			return remedy.AwaitRestore.Errorf("%w", &onlyInBucket{found, "the metastore holds no cluster, but " + found})
 		}
 		failed = errors.Join(failed, err)
 	}

@@ -80,6 +80,10 @@ func (s *Served) placeObjects(ctx context.Context, c ObjectsConfig) error {
 // moveToBucket completes or checks the upload, and marks the directory's own objects as stale.
 func (s *Served) moveToBucket(ctx context.Context, c ObjectsConfig) error {
 	data, folder := s.config.Dir, ObjectsDir(s.config.Dir)
+	if c.Upload == nil && HoldsCopy(data) { // Only a backup inside the copy says what was copied.
+		return fmt.Errorf("%s is a copy, and no server starts on a copy with --bucket. If you copied a directory, leave out --bucket. "+
+			"If you copied the bucket OLD, upload the files in %s/local to an empty bucket, and give --bucket OLD=s3://NAME with a new --data", data, folder)
+	}
 	if c.Upload == nil {
 		return fmt.Errorf("%s keeps its records itself: leave out --bucket. To move them, run nova backup copy --data %s --to s3://NAME, and give --bucket local=s3://NAME", data, remedy.ShellWord(data))
 	}

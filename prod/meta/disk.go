@@ -17,7 +17,7 @@ type Disk struct {
 }
 
 func (d Disk) String() string {
-	return fmt.Sprintf("%d of %d MiB free (reserve %d)", d.FreeBytes>>20, d.Bytes>>20, d.ReserveBytes>>20)
+	return fmt.Sprintf("%d of %d MiB free (reserve %d MiB)", d.FreeBytes>>20, d.Bytes>>20, d.ReserveBytes>>20)
 }
 
 // Room is how many more bytes the disk takes before appends are refused. It is negative while they are.

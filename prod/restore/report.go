@@ -120,8 +120,8 @@ func progressOf(r *corerestore.Report) string {
 // undoneByRestore is what no backup and no log has.
 var undoneByRestore = []string{
 	"the log of nova deletions, and pauses that had not reached the bucket",
-	"nova parked retry, nova lost accept and nova node decommission since the backup: run them again",
-	"expiry since the backup: such records are readable until the next retention pass, or stay if their policy was lifted",
+	"any command that has warned that a restore would undo it: run it again",
+	"the removal of records that have expired since the backup: reads still hide them, unless their retention was lengthened or lifted",
 }
 
 type restoreReport struct {

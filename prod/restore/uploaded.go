@@ -59,7 +59,7 @@ func misnamed(c *cluster.Buckets, m format.Membership, given core.Store, bucket 
 	case err != nil:
 		return err
 	case c.Endpoint.Backend() != nil:
-		return fmt.Errorf("%s lives in a bucket: upload the files in %s/local to an empty one, and give --bucket %s=s3://NAME", m.Cluster, store.Place(), m.Home())
+		return fmt.Errorf("%s lives in a bucket: upload the files in %s/local to an empty one, and give --bucket %s=s3://NAME with a new --data", m.Cluster, store.Place(), m.Home())
 	case bucket == string(m.Home()):
 		return fmt.Errorf("%s knows its bucket by the name %s: give --bucket %[2]s, or %s, without %s=", m.Cluster, bucket, store.Place(), given)
 	}

@@ -73,7 +73,7 @@ func (s *clusterSeed) misconfigure() {
 	case "no metastore":
 		c.Meta, byOpen = nil, "no metastore"
 	case "empty metastore":
-		c.Meta, byOpen, byInit = memstores.NewTable(&c.Dials, s.call), "not its metastore", "not its metastore"
+		c.Meta, byOpen, byInit = memstores.NewTable(&c.Dials, s.call), "the metastore holds no cluster, but", "not its metastore"
 	case "prefix":
 		c.S3.Prefix, byOpen, byInit, byRestore = "a b", "prefix", "prefix", "prefix"
 	case "directory":

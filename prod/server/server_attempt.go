@@ -246,7 +246,7 @@ func (a *attempt) learn(err error) bool {
 	}
 	state, shown := metastoreBy(err)
 	if a.facts.Metastore == start.Empty && errors.Is(err, cluster.ErrOnlyInBucket) {
-		state, shown = start.Lost, true
+		state, shown, err = start.Lost, true, cluster.OfEmptyMetastore(err, a.Name)
 	}
 	if shown {
 		a.facts.Metastore, a.cause = state, err
@@ -282,7 +282,7 @@ func (a *attempt) ask(ctx context.Context, d start.Decision) (err error) {
 	}
 	if a.heardServing.IsZero() && a.heardLost.IsZero() && a.superseded.IsZero() { // Otherwise Run has said what the server waits for.
 		a.Unready(string(d.Reason))
-		a.Log.Warn(what + ": asking through the bucket whether the cluster runs on another")
+		a.Log.Warn(what + ": checking that no other server runs this cluster, which takes up to 40 seconds")
 	}
 	if a.facts.Metastore == start.Unfinished {
 		a.contender().NoteInterrupted()

@@ -32,7 +32,7 @@ func (s *Session) fetchExtents(ctx context.Context, extents []serve.Extent, unti
 	}
 	if err == nil && m.Reason != serve.None {
 		x := &extents[m.Failed]
-		err = &RecordsError{First: x.First, Last: x.End() - 1, Object: string(placeOf(x).Store) + "/" + placeOf(x).Key, Err: records.ReasonError(m.Reason)}
+		err = &RecordsError{First: x.First, Last: x.End() - 1, Object: placeOf(x), Err: records.ReasonError(m.Reason)}
 	}
 	return bytes, err
 }
@@ -77,9 +77,9 @@ func (s *sinks) takeBytes(base, n int) [][]byte {
 }
 
 // placeOf is where an extent's bytes are, for messages.
-func placeOf(x *serve.Extent) core.Obj {
+func placeOf(x *serve.Extent) string {
 	if len(x.At) == 0 {
-		return core.Obj{Store: "no store", Key: "no object"}
+		return ""
 	}
-	return x.At[0]
+	return string(x.At[0].Store) + "/" + x.At[0].Key
 }

@@ -90,6 +90,8 @@ func (s *Session) readPlanned(ctx context.Context, id, from, limit uint64, page 
 		case err == nil || r == serve.Expired: // a new plan
 		case r == serve.Undecided && tries < meta.ScanTries:
 			s.Pause(ctx)
+		case errors.As(err, new(*RecordsError)): // Clients read this error, and know the stream only by its name.
+			return next, err
 		default:
 			return next, fmt.Errorf("read stream %d: %w", id, err)
 		}

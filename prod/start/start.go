@@ -151,7 +151,7 @@ const (
 	NeedsPerson     Reason = "the metastore is lost or outdated, and the flags allow no restore"
 	Told            Reason = "the server takes the cluster over"
 	Resumed         Reason = "the server continues its interrupted restore"
-	MayRunElsewhere Reason = "the cluster may run on another metastore"
+	MayRunElsewhere Reason = "the server is checking that no other server runs this cluster"
 	SeenElsewhere   Reason = "this database has never served the cluster, which was seen to run on another database"
 	ServedElsewhere Reason = "the cluster runs on another metastore"
 	Contested       Reason = "a server on another metastore is starting or restoring the cluster"

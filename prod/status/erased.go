@@ -26,7 +26,10 @@ func holdText(hold s2.ErasureHold, spell remedy.Speller) string {
 }
 
 func (s *Status) erasureLine() string {
-	line := "no erasure is proven yet"
+	line := "the time before which all deleted streams are gone is not known yet"
+	if len(s.Erasure.HeldBy) == 0 {
+		line += ", as is normal in a new cluster"
+	}
 	if before := core.Ms(s.Erasure.ErasedBefore); before != 0 {
 		line = fmt.Sprintf("every stream that was deleted before %s is gone", human.Moment(before))
 	}

@@ -18,10 +18,13 @@ func (c *Config) metastoreName() string {
 	return etcdName
 }
 
+// ownMetastore is the silentName of a directory's metastore, whose address means nothing to its user.
+const ownMetastore = "the metastore"
+
 // silentName is what a metastore is called before it has answered. A directory may have etcd or Pebble.
 func (c *Config) silentName() string {
 	if c.Setup == remedy.Directory {
-		return "the metastore"
+		return ownMetastore
 	}
 	return c.metastoreName()
 }

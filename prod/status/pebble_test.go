@@ -73,7 +73,7 @@ func TestRoundsOfTheCauseMemoryAreExplained(t *testing.T) {
 func TestASilentDirectoryIsNotCalledEtcd(t *testing.T) {
 	silent, cause := []meta.Member{{Problem: "connection refused"}}, errors.New("no member of etcd answers")
 	for setup, want := range map[remedy.Setup]string{
-		remedy.Directory: "the metastore does not answer (connection refused): does nova serve run with this --data?",
+		remedy.Directory: "the metastore does not answer (connection refused): the server is probably not running: start nova serve with this --data",
 		remedy.Fleet:     cause.Error(),
 	} {
 		if got := setup.Error((&Config{Setup: setup}).noMember(silent, cause)).Error(); got != want {

@@ -36,6 +36,9 @@ func (s *Status) Print(to io.Writer) error {
 	}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for i := range s.Etcd {
+		if s.silent == ownMetastore { // The reason has said it all.
+			break
+		}
 		label, text := s.metastoreName(), s.memberLine(&s.Etcd[i])
 		if s.single { // Its user has not chosen the metastore, and may not know its name.
 			label, text = "metastore", label+", "+text
@@ -122,8 +125,8 @@ func memberLine(m *meta.Member) string {
 func (s *Status) printParts(w io.Writer) {
 	_, _ = fmt.Fprintf(w, "format\t%s\nbackups\t%s\nundo\t%s\n", s.Format, s.metastoreBackupLine(), s.undoLine()) // The caller's Flush reports errors.
 	_, _ = fmt.Fprintf(w, "scrub\t%s\nerasure\t%s\n", s.scrubLine(), s.erasureLine())
-	if s.Cuts > 0 {
-		_, _ = fmt.Fprintf(w, "crashes\t%s of a dead server ended lately: %s lists any records past the end\n",
+	if s.Cuts > 0 { // The rows do not say why a log has ended.
+		_, _ = fmt.Fprintf(w, "restarts\t%s ended lately, as is normal when a server stops. If one has crashed, %s lists any records past the end\n",
 			count(s.Cuts, "write-ahead log", "write-ahead logs"), s.spell.Command("nova lost ls --dropped"))
 	}
 	if line := s.copyLine(); line != "" {
@@ -288,7 +291,7 @@ func (s *Status) printSpace(b io.Writer) error {
 	if !x.Exact {
 		about = "about "
 	}
-	_, _ = fmt.Fprintf(w, "live\t%s%s\tin compacted objects, and %s more in shared objects, to be compacted\n", about, Bytes(x.Settled), Bytes(x.InSlots))
+	_, _ = fmt.Fprintf(w, "live\t%s%s\tin compacted objects, and %s more in shared objects, to be compacted (sizes after compression, which lag behind appends)\n", about, Bytes(x.Settled), Bytes(x.InSlots))
 	for i, g := range x.Garbage {
 		size := Bytes(g.Bytes).String()
 		if g.Bytes >= 0 {

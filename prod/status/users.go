@@ -14,7 +14,7 @@ const usersPrinted = 3
 // userLines names the largest streams, the limits of tenants, and the busiest tenants.
 func (s *Status) userLines() (lines []usageLine) {
 	for i, stream := range s.Space.Largest[:min(len(s.Space.Largest), usersPrinted)] {
-		text := fmt.Sprintf("%s: %s", human.EscapeLine(stream.Name), Bytes(stream.Bytes))
+		text := fmt.Sprintf("%s: %s before compression", human.EscapeLine(stream.Name), Bytes(stream.Bytes))
 		if s.Space.LargestSampled {
 			text += " (in a sample; the console reads more)"
 		}

@@ -33,9 +33,9 @@ func (e *Endpoint) Disk() Disk {
 }
 
 func (d Disk) String() string {
-	text := fmt.Sprintf("%d of %d MiB free (reserve %d)", d.FreeBytes>>20, d.Bytes>>20, d.ReserveBytes>>20)
+	text := fmt.Sprintf("%d of %d MiB free (reserve %d MiB)", d.FreeBytes>>20, d.Bytes>>20, d.ReserveBytes>>20)
 	if d.Inodes > 0 {
-		text += fmt.Sprintf(", %d of %d inodes free (reserve %d)", d.FreeInodes, d.Inodes, d.ReserveInodes)
+		text += fmt.Sprintf(", %d of %d inodes free (reserve %d inodes)", d.FreeInodes, d.Inodes, d.ReserveInodes)
 	}
 	return text
 }

@@ -166,7 +166,8 @@ func TestARestoreSaysHowToGiveTheBucket(t *testing.T) {
 	r.paste(true, "has everything", "backup copy --data data --to "+r.path("copy"))
 	must(t, os.RemoveAll(r.path("data")))
 	r.refused(r.process(r.serve[1]+" --restore"), "give --bucket my-streams")
-	r.refused(r.server("copy", localDials, "--restore"), "give --bucket my-streams=s3://NAME")
+	r.refused(r.server("copy", localDials, "--restore"), "give --bucket my-streams=s3://NAME with a new --data")
+	r.refused(r.process("serve --data "+r.path("copy")+" --bucket my-streams --restore"), "If you copied the bucket OLD, upload the files in")
 	r.refused(r.process("serve --data data --bucket s3://nova-standard/copy --restore"), "give it as my-streams=s3://nova-standard/copy")
 	r.step("serve --data data --bucket my-streams=s3://nova-standard/copy --restore --tokens tokens").Stop()
 }

@@ -135,7 +135,7 @@ func TestServeMakesOneClusterWhenTwoStart(t *testing.T) {
 	}
 	both.Wait()
 	winner := slices.Index(ended, nil)
-	if winner < 0 || !strings.Contains(fmt.Sprint(ended[1-winner]), "this is not its metastore") {
+	if winner < 0 || !strings.Contains(fmt.Sprint(ended[1-winner]), " is empty, but ") {
 		t.Fatalf("the starts end with %v", ended)
 	}
 	clusters, err := filepath.Glob(filepath.Join(s.BucketsDir(), "served", "*", "nova", "cluster"))

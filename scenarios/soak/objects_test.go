@@ -33,7 +33,7 @@ func TestServeBeginsNoClusterBesideOneThatLostItsObject(t *testing.T) {
 	repair := []string{"bucket", "repair-identity", "served", "--from-backup"}
 	for _, harm := range []func(string) error{os.Remove, flipFirstBit} {
 		s.must(harm(objects[0]))
-		s.refused("this is not its metastore")
+		s.refused(" is empty, but ")
 		s.refused(" served, with --from-backup", "--restore")
 		s.run(true, "again", repair...)
 	}

@@ -56,7 +56,7 @@ func refuseIfRunningElsewhere(ctx context.Context, cfg cluster.Config, db *postg
 	if err := cluster.CheckMetastore(ctx, cfg); errors.Is(err, gate.ErrSetBack) || errors.Is(err, gate.ErrSuperseded) {
 		return err // An outdated database need not wait for its refusal.
 	}
-	cfg.Log.Warn("the database may have been copied or moved: asking through the bucket whether the cluster runs on another")
+	cfg.Log.Warn("the database may have been copied or moved: checking that no server runs this cluster on another database, which takes up to 40 seconds")
 	running, err := findRunning(ctx, cfg, m)
 	if err != nil || len(running) == 0 {
 		return err

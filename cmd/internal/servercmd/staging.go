@@ -74,8 +74,10 @@ func fitStaging(cfg *auditor.Config, share stagingShare, freeBytes func(dir stri
 		if fits < cfg.StagingBytes/4 {
 			cfg.PlannedStaging = max(cfg.PlannedStaging, cfg.StagingBytes)
 		}
+		if share == stagingApart || fits < cfg.StagingBytes/10*9 { // Nobody has chosen the place in --data, so a small difference is no news.
+			log.Log(context.Background(), share.level, "the disk has room only for a smaller staging file, so compacting small streams costs more: "+
+				"free some space, or name another disk with --staging-dir, and restart", "dir", dir, "mib", fits>>20)
+		}
 		cfg.StagingBytes = fits
-		log.Log(context.Background(), share.level, "the free space lowers --staging-mib, so compacting small streams costs more: give --staging-dir more room, and restart",
-			"dir", dir, "mib", fits>>20)
 	}
 }

@@ -38,6 +38,7 @@ func TestTheStagingFileFitsTheFreeSpace(t *testing.T) {
 		plannedMiB                 int64
 		share                      stagingShare
 		err                        error
+		isQuiet                    bool
 	}{
 		{askedMiB: 2048, freeMiB: 3072, wantMiB: 2048},
 		{askedMiB: 2304, freeMiB: 3072, wantMiB: 2304},
@@ -48,14 +49,15 @@ func TestTheStagingFileFitsTheFreeSpace(t *testing.T) {
 		{askedMiB: 0, freeMiB: 0, wantMiB: 0},
 		{askedMiB: 2048, err: fs.ErrNotExist, wantMiB: 2048},
 		{share: stagingInData, askedMiB: 2048, freeMiB: 8192, wantMiB: 2048},
-		{share: stagingInData, askedMiB: 2048, freeMiB: 8191, wantMiB: 2047},
+		{share: stagingInData, askedMiB: 2048, freeMiB: 8191, wantMiB: 2047, isQuiet: true},
+		{share: stagingInData, askedMiB: 2048, freeMiB: 7200, wantMiB: 1800},
 		{share: stagingBesideRecords, askedMiB: 2048, freeMiB: 65536, wantMiB: 2048},
 		{share: stagingBesideRecords, askedMiB: 2048, freeMiB: 8192, wantMiB: 256, plannedMiB: 2048},
 	} {
 		var log strings.Builder
 		cfg := auditor.Config{StagingDir: "/staging", StagingBytes: c.askedMiB << 20}
 		fitStaging(&cfg, cmp.Or(c.share, stagingApart), func(string) (int64, error) { return c.freeMiB << 20, c.err }, slog.New(slog.NewTextHandler(&log, nil)))
-		if warned := strings.Contains(log.String(), "dir=/staging"); cfg.StagingBytes != c.wantMiB<<20 || warned != (c.wantMiB < c.askedMiB) {
+		if warned := strings.Contains(log.String(), "dir=/staging"); cfg.StagingBytes != c.wantMiB<<20 || warned != (c.wantMiB < c.askedMiB && !c.isQuiet) {
 			t.Errorf("%+v: the file has %d MiB, and the log says %q", c, cfg.StagingBytes>>20, &log)
 		}
 		if cfg.PlannedStaging != c.plannedMiB<<20 {

@@ -222,16 +222,9 @@ func footerSums(s *law.Snapshot) law.Checksum {
 
 // Print writes the verdict for people.
 func (v *Verdict) Print(w io.Writer) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "verify: %s at revision %d, %s, %s, %s, %.1f s",
+	line := fmt.Sprintf("verify: %s at revision %d, %s, %s, %s, %.1f s\n",
 		human.Count(v.Standing.Rows, "row"), v.Revision, human.Count(v.Standing.Objects, "object"),
 		human.Count(v.Standing.Uploads, "unfinished upload"), human.Count(v.Looks, "pass"), v.Seconds)
-	for n, count := range v.Evaluated {
-		if count > 0 {
-			fmt.Fprintf(&b, "; %s of invariant %d", human.Count(count, "check"), n)
-		}
-	}
-	line := b.String() + "\n"
 	for _, n := range v.Notes {
 		line += "note: " + human.EscapeLine(n) + "\n"
 	}

@@ -23,9 +23,15 @@ const maxExcerpt = 200
 
 var title = regexp.MustCompile(`(?is)<title[^>]*>(.*?)</title>`)
 
+// wantsTLS matches what Go's servers and nginx answer to plain HTTP on a port for TLS.
+var wantsTLS = regexp.MustCompile(`HTTP request (to an HTTPS server|was sent to HTTPS port)`)
+
 // Describe says in one line who sent a response that is not a star's, and what to do about it. body
 // is the beginning of its body.
 func Describe(answer *http.Response, body []byte) string {
+	if r := answer.Request; r != nil && r.URL.Scheme == "http" && answer.StatusCode == http.StatusBadRequest && wantsTLS.Match(body) {
+		return human.EscapeLine(fmt.Sprintf("the server at %s expects TLS: write its address as https://%[1]s", r.URL.Host))
+	}
 	text := "the response"
 	if r := answer.Request; r != nil {
 		text += " of " + r.URL.Scheme + "://" + r.URL.Host
