@@ -34,7 +34,7 @@ func TestTwoClustersOnOneBucket(t *testing.T) {
 	does("first\n", 0, "appended 1 record,", "stream", "append", "x", "--server", first)
 
 	const other = `holds cluster "local" \(id [0-9a-f]{32}, made .* by .*@.*\)`
-	t.Log(does("", 1, "the metastore holds no cluster, but bucket nova-standard "+other, star...))
+	t.Log(does("", 1, "the metastore holds no cluster, but bucket nova-standard "+other+": a restore may be running", star...))
 	t.Log(does("", 1, other+".*run nova init --beside", append([]string{"init", "--name", "other"}, second...)...))
 	does("", 0, `cluster "other"`, append([]string{"init", "--name", "other", "--beside"}, second...)...)
 

@@ -81,3 +81,12 @@ func TestASilentDirectoryIsNotCalledEtcd(t *testing.T) {
 		}
 	}
 }
+
+func TestASilentDirectoryIsNotCalledByItsSocket(t *testing.T) {
+	s := NoAnswerOf([]meta.Member{{Address: "unix:///data/run/etcd"}}, errors.New("no answer"))
+	s.silent = (&Config{Setup: remedy.Directory}).silentName()
+	var printed strings.Builder
+	if err := s.Print(&printed); err != nil || strings.Contains(printed.String(), "unix:") {
+		t.Error(&printed, err)
+	}
+}

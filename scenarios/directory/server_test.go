@@ -85,7 +85,7 @@ func (r *rig) run(succeeds bool, says string, args ...string) string {
 
 func (r *rig) verify(dir string) {
 	r.t.Helper()
-	r.run(true, "every invariant holds", "verify", "--data", r.path(dir))
+	r.run(true, "All records are intact, and the metastore agrees", "verify", "--data", r.path(dir))
 }
 
 func (r *rig) awaitStatus(dir, says string) {

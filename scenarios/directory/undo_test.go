@@ -246,6 +246,6 @@ func TestDroppedSlotsAreListed(t *testing.T) {
 		t.Error(out)
 	}
 	r.run(true, "--dropped", "lost", "ls", "--data", r.path("data"))
-	r.awaitStatus("data", "nova lost ls --dropped")
+	r.awaitStatus("data", "as is normal when a server stops. If one has crashed, nova lost ls --dropped")
 	r.run(true, "An intact object stays until then", "why", key, "--data", r.path("data"))
 }
