@@ -54,8 +54,9 @@ Reading one stream
 
 Exporting many streams: --prefix P
   Instead of NAME, give --prefix to read all streams whose names begin with P. The output has every
-  record that was acknowledged before the command began, or the command exits with 1. --since and
-  --until limit an export by the records' timestamps.
+  record that was acknowledged before the command began, except trimmed or expired records. If the
+  command cannot get them all, it exits with 1. --since and --until limit an export by the records'
+  timestamps.
 
   Each line of text has the stream's name, a tab, and one line of a record's body. A name with control
   characters is quoted. The token needs list-streams and read, and its scope limits the streams.
@@ -90,10 +91,16 @@ A worker's batches
   your results may be the last copy of its records.
 
 When CMD fails or is stopped
-  A batch fails if any program in CMD fails, or if CMD reads only a part of the batch, as head does.
-  The worker then names the records and exits with 1, and its next run repeats the batch. --limit 1
-  finds a record at which CMD always fails. A grep that finds nothing fails too. To allow that, write:
+  A batch fails if any program in CMD fails, or if CMD reads none or only a part of the batch, as head
+  does. The worker then names the records and exits with 1, and its next run repeats the batch.
+  --limit 1 finds a record at which CMD always fails. A grep that finds nothing fails too. To allow
+  that, write:
     { grep PATTERN || [ $? = 1 ]; }
+
+  The worker cannot see how much CMD has read through /dev/stdin, or what it did with records that it
+  has read ahead. If TMPDIR is mounted with noatime, a read through /dev/stdin counts as none. For such
+  a CMD, and for one that does not need the records, write:
+    --exec 'CMD; cat >/dev/null'
 
   If you stop the worker, its next run also repeats the current batch. The process group of CMD gets
   SIGTERM, and SIGKILL two seconds later, or at once if the worker is killed. Programs that leave the
