@@ -78,9 +78,14 @@ func openPast(ctx context.Context, c cluster.Config, o *Options) (p *Past, err e
 type OutsideError struct {
 	Cluster              format.Cluster
 	At, Earliest, Window core.Ms
+	IsWithinWindow       bool // the backups are younger than the undo window
 }
 
 func (e *OutsideError) Error() string {
+	if e.IsWithinWindow {
+		return fmt.Sprintf("%s is before the cluster began, or before its oldest backup of the metastore: the possible times are from %s until now",
+			instant(e.At), instant(e.Earliest))
+	}
 	return fmt.Sprintf("%s is outside the undo window of %v: the possible times are from %s until now",
 		instant(e.At), time.Duration(e.Window)*time.Millisecond, instant(e.Earliest))
 }
@@ -119,7 +124,8 @@ func (p *Past) restore(ctx context.Context, o *Options) error {
 		return fmt.Errorf("interrupted while %s: %w", m.Report.Phase, cmp.Or(p.rows.Err(), context.Cause(ctx), err))
 	case m.Report.Why == corerestore.Outside:
 		p.Release(ctx)
-		return &OutsideError{Cluster: p.Cluster(), At: o.Until, Earliest: m.Report.Earliest, Window: c.Dials.ReadGrace}
+		window := c.Dials.ReadGrace
+		return &OutsideError{Cluster: p.Cluster(), At: o.Until, Earliest: m.Report.Earliest, Window: window, IsWithinWindow: o.Until >= c.Now()-window}
 	case m.Report.Why != "" && m.Report.Damaged == nil:
 		return errors.New(m.Report.Why)
 	}

@@ -320,7 +320,7 @@ func (s *clusterSeed) readPast() {
 			s.expect(outside.At == o.Until && o.Until < outside.Earliest && outside.Earliest <= then, "only a time before all backups is outside: %v", err)
 		}
 		if o.Until != then {
-			return s.refusal(err, "not a time of the cluster's past", "outside the undo window")
+			return s.refusal(err, "not a time of the cluster's past", "the possible times are from")
 		} else if err != nil {
 			return err
 		}

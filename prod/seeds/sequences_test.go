@@ -185,7 +185,7 @@ func (s *sequenceSeed) recoverPast() {
 	s.change(60, func(ctx context.Context) error {
 		p, err := restore.OpenPast(ctx, s.config, o, restore.Hold{})
 		if err != nil && cluster.WallClock()-then.at > s.config.Dials.ReadGrace {
-			return s.refusal(err, "outside the undo window")
+			return s.refusal(err, "the possible times are from")
 		} else if err != nil {
 			return err
 		}

@@ -126,9 +126,12 @@ func (s *session) copyFrom(ctx context.Context, past *restore.Past) error {
 	source, stop := server.ServePast(past, s.keyOptions()...)
 	defer stop()
 	c := &s.copier
+	target, err := s.connect(s.keyOf(s.order))
+	if err == nil {
+		err = s.findSurvivors(ctx, source, target)
+	}
 	losses := s.reportLosses(ctx, past)
 	c.short.Store(losses > 0)
-	target, err := s.connect(s.keyOf(s.order))
 	if err == nil && losses == 0 { // Otherwise the time may be right, although it has no records.
 		err = s.checkTime(ctx, past, source, target)
 	}
@@ -149,6 +152,10 @@ func (s *session) copyFrom(ctx context.Context, past *restore.Past) error {
 	}
 	if err := c.Copy(ctx, sourceOf(s.order), targetOf(s.order)); err != nil {
 		return err
+	}
+	if n := len(c.survivors); n > 0 {
+		s.OnWarning(fmt.Sprintf("the recovery skips %s of the basin, since only deleted streams come back into it: "+
+			"for trimmed or expired records, recover into another name", human.Count(n, "live stream")))
 	}
 	if n := c.Progress.Problems.Load() + int64(losses); n > 0 {
 		return fmt.Errorf("%s %w (%s): see the %s above", s.To, errIncomplete, &c.Progress, human.Count(n, "warning"))

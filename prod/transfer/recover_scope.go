@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -100,7 +101,41 @@ func (s *session) checkScope(o restore.Recovery) error {
 func (s *session) sent(n Name) Name { return Name{n.Basin, strings.TrimPrefix(n.Stream, s.implied)} }
 
 // covers reports whether a stream is among those that are recovered.
-func (s *session) covers(n Name) bool {
+func (s *session) covers(n Name) bool { return s.selects(n) && !s.copier.survivors[n] }
+
+// findSurvivors notes the streams that a recovery of a basin into itself leaves alone, because they were not deleted.
+// A later stream of the same name is no survivor: it keeps a deleted one from coming back, which is a failure.
+func (s *session) findSurvivors(ctx context.Context, source, present *client.Client) error {
+	s.copier.survivors = map[Name]bool{}
+	o := &s.order
+	if o.Stream != "" || o.Basin != o.ToBasin || s.elsewhere != "" {
+		return nil
+	}
+	nextPresent, stop := iter.Pull2(present.Streams(ctx, o.Basin, strings.TrimPrefix(o.Prefix, s.implied)))
+	defer stop()
+	is, failed, more := nextPresent()
+	for was, err := range source.Streams(ctx, o.Basin, o.Prefix) {
+		if err != nil {
+			return nil // checkTime and the copy meet it again, and explain it.
+		}
+		for more && failed == nil && s.implied+is.Name < was.Name {
+			is, failed, more = nextPresent()
+		}
+		if !more || failed != nil {
+			break
+		}
+		if s.implied+is.Name == was.Name && is.DeletedAt == nil && is.CreatedAt.Equal(was.CreatedAt) {
+			s.copier.survivors[Name{o.Basin, was.Name}] = true
+		}
+	}
+	if endsAll(ctx, failed) {
+		return atTarget(failed)
+	}
+	return nil // The basin may be deleted. Without a list, the copy compares each stream that exists.
+}
+
+// selects reports whether the order names a stream.
+func (s *session) selects(n Name) bool {
 	o := &s.order
 	return n == sourceOf(*o) || o.Stream == "" && n.Basin == o.Basin && strings.HasPrefix(n.Stream, o.Prefix) && n.Stream != s.implied
 }

@@ -326,6 +326,40 @@ func TestARecoveryChangesNoStreamThatExists(t *testing.T) {
 	})
 }
 
+func TestABasinRecoveredIntoItselfGetsOnlyItsDeletedStreams(t *testing.T) {
+	inBubble(t, func(c *testCluster) {
+		ctx, in := c.t.Context(), Name{Basin: basin}
+		deleted, trimmed := Name{basin, "deleted"}, Name{basin, "trimmed"}
+		for _, name := range []Name{deleted, orders, trimmed} {
+			c.fill(name, "1 2")
+		}
+		at := c.remove(deleted)
+		must(c.t, c.api.Stream(basin, trimmed.Stream).Trim(ctx, 1))
+		time.Sleep(time.Second)
+		a := c.recovery(in, in, at)
+		if must(c.t, a.run(ctx)); !a.says("skips 2 live streams") || c.objects(keys.HoldsPrefix) != 0 {
+			c.t.Errorf("it has said %q, and left %d holds", a.said, c.objects(keys.HoldsPrefix))
+		}
+		c.want(deleted, 0, "1 2")
+
+		c.remove(orders)
+		c.fill(orders, "x")
+		if u, _ := errors.AsType[*Unfinished](c.recovery(in, in, at).run(ctx)); u == nil || !u.Refused {
+			c.t.Errorf("with a new stream in the place of a deleted one, it ends with %v", u)
+		}
+	})
+}
+
+func TestATimeBeforeAYoungClusterIsNotCalledOutsideTheWindow(t *testing.T) {
+	inBubble(t, func(c *testCluster) {
+		for age, want := range map[time.Duration]string{time.Second: "before the cluster began", 2 * c.window: "outside the undo window"} {
+			if err := c.recovery(orders, result, time.Now().Add(-age)).run(c.t.Context()); !strings.Contains(fmt.Sprint(err), want) {
+				c.t.Errorf("%v ago: %v, want %q", age, err, want)
+			}
+		}
+	})
+}
+
 func TestATimeAfterTheMistakeIsNoSuccess(t *testing.T) {
 	tier.Long(t)
 	inBubble(t, func(c *testCluster) {

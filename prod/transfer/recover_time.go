@@ -64,7 +64,7 @@ func (s *session) survey(ctx context.Context, source, present *client.Client) (h
 			return false, false, err
 		}
 		name := Name{from.Basin, was.Name}
-		if !s.covers(name) {
+		if !s.selects(name) {
 			continue
 		}
 		first, has, err := firstRecord(ctx, source, name)

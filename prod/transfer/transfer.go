@@ -59,7 +59,8 @@ type Copier struct {
 	endsUnknown bool        // any stream may lack its last records, and so stays closed
 	short       atomic.Bool // see Unfinished
 	needsKey    atomic.Bool
-	opened      sync.Map // has the Name of each result that this run has finished
+	opened      sync.Map      // has the Name of each result that this run has finished
+	survivors   map[Name]bool // the streams of the source that are not copied, because the target is that same stream
 }
 
 func (c *Copier) recovers() bool { return c.recovered != nil }
@@ -136,7 +137,7 @@ func (c *Copier) Copy(ctx context.Context, from, to Name) error {
 				return cmp.Or(group.Wait(), atSource(err), copying.Err())
 			}
 			sent := strings.TrimPrefix(cmp.Or(to.Stream, info.Name), c.implied)
-			if info.DeletedAt != nil || sent == "" {
+			if info.DeletedAt != nil || sent == "" || c.survivors[Name{from.Basin, info.Name}] {
 				continue
 			}
 			s := &streamCopy{Copier: c, from: Name{from.Basin, info.Name}, to: Name{to.Basin, sent}}
