@@ -77,6 +77,17 @@ func TestOperatorsCommandsReachDevWhileItRuns(t *testing.T) {
 	}
 	says(0, "using the nova dev that runs in .nova/dev", "why logs")
 
+	t.Setenv("NOVA_SERVER", server)
+	_, _, hints := nova(t, "", "stream", "delete", "logs")
+	lines := strings.Split(strings.TrimSpace(hints), "\n")
+	if len(lines) != 5 || !strings.Contains(lines[0], "to nova-default/logs-recovered-") || !strings.Contains(lines[2], "--server "+server) ||
+		!strings.HasPrefix(lines[4], "  nova why") {
+		t.Fatalf("a deletion must print the name of the copy, an undo with the server, and last the proof:\n%s", hints)
+	}
+	t.Chdir(t.TempDir())
+	says(0, "1 record", strings.TrimPrefix(lines[2], "  nova "))
+	t.Chdir(c.Dir)
+
 	dev.Kill()
 	if choosesDev(t, "status"+data) || choosesDev(t, "status") {
 		t.Fatal("a command would use the addresses of a killed nova dev")

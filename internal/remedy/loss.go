@@ -9,7 +9,7 @@ var losses = []struct{ words, loss string }{
 	{"stream delete", "deletes the stream's records"},
 	{"stream trim", "deletes records"},
 	{"basin delete", "deletes the basin's streams"},
-	{"--abort", "deletes what the recovery has copied, and gives up the records that only its hold keeps"},
+	{"--abort", "deletes the recovery's unfinished copies, and gives up the records that only its hold keeps"},
 	{"--accept-loss", "gives up what is missing"},
 	{"--accept-lost", "gives up what is missing"},
 	{"--issued-tokens", "either revokes every issued token, or brings revoked ones back"},

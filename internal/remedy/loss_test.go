@@ -15,7 +15,7 @@ func TestACommandThatGivesDataUpIsOnlyNamed(t *testing.T) {
 		"nova stream recover":              "",
 		"nova parked retry --all":          "",
 		"nova lost accept --all":           "gives up the missing records",
-		"nova stream recover --abort":      "deletes what the recovery has copied",
+		"nova stream recover --abort":      "deletes the recovery's unfinished copies",
 		"nova restore  --accept-loss=true": "gives up what is missing",
 	} {
 		for _, spell := range []Speller{nil, withFlags} {

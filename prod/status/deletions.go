@@ -51,17 +51,12 @@ func (d *Deletions) Print(to io.Writer, all bool) error {
 	if all {
 		d.printNames(to)
 	}
-	if d.Begins == 0 || d.Begins > d.Since {
-		_, _ = fmt.Fprintf(to, "the auditors' audit logs reach back to %s\n", reach(d.Begins))
+	if d.Begins == 0 {
+		_, _ = fmt.Fprintln(to, "the audit logs are empty: no auditor has deleted anything lately")
+	} else if d.Begins > d.Since {
+		_, _ = fmt.Fprintf(to, "the audit logs reach back only to %s\n", human.Moment(d.Begins))
 	}
 	return nil
-}
-
-func reach(begins core.Ms) string {
-	if begins == 0 {
-		return "nothing: no auditor has deleted anything lately"
-	}
-	return human.Moment(begins).String()
 }
 
 func (d *Deletions) printNames(to io.Writer) {

@@ -71,7 +71,7 @@ func ExplainErasure(answer s2.Erasure, spell remedy.Speller) Explanation {
 		e.tell(0, "this confirms no erasure: check the basin and the prefix, or run the command that the deletion has printed")
 		return e
 	}
-	e.tell(core.Ms(answer.DeletedAt), "it had been deleted by then, and no stream exists there now")
+	e.tell(core.Ms(answer.DeletedAt), "the time of the last deletion: no stream has this name or prefix now")
 	if answer.ErasedBefore == 0 {
 		e.tell(0, "the cluster has no erasure time yet")
 	} else {
@@ -80,6 +80,7 @@ func ExplainErasure(answer s2.Erasure, spell remedy.Speller) Explanation {
 	e.order()
 	if answer.State == s2.ErasureGone {
 		e.tell(0, erased)
+		e.tell(0, "a mistyped basin, name or prefix is reported as gone too: use the command that the deletion has printed")
 		return e
 	}
 	for _, hold := range answer.HeldBy {

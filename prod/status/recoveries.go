@@ -83,8 +83,8 @@ func (o *Overview) holdLine(h restore.Held) string {
 	if h.Provisional { // Its names lack the token's prefix.
 		token = " with the token that began it"
 	}
-	return fmt.Sprintf("the unfinished recovery of %s holds all garbage until %s. Aborting it would delete its copy, and give up "+
-		"the records that only its hold keeps. If it has stopped, resume it%s: %s",
+	return fmt.Sprintf("the unfinished recovery of %s holds all garbage until %s. Adding --abort to the following command would end that hold, "+
+		"delete the unfinished copy, and give up the records that only the hold keeps. If the recovery has stopped, resume it%s: %s",
 		nameOf(h.Basin, h.Stream), human.Moment(h.Until), token, recoverCommand(o.config.Spell, h.Recovery))
 }
 

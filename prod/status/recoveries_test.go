@@ -20,7 +20,7 @@ func TestAStatusOffersOnlyToResumeARecovery(t *testing.T) {
 	if len(s.Reasons) != 2 || !strings.HasSuffix(s.Reasons[0], resume) || !strings.Contains(s.Reasons[1], "repeat your command") {
 		t.Errorf("%q", s.Reasons)
 	}
-	if text := strings.Join(s.Reasons, "\n"); strings.Contains(text, "--abort") || strings.Count(text, "nova ") != 1 {
+	if text := strings.Join(s.Reasons, "\n"); strings.Count(text, "--abort") != 1 || !strings.Contains(text, "Adding --abort") || strings.Count(text, "nova ") != 1 {
 		t.Error(text)
 	}
 }

@@ -62,9 +62,9 @@ func scrubOf(summary *scrub.Summary, d *core.Dials, now core.Ms) Scrub {
 
 func (s *Status) scrubLine() string {
 	x := &s.Scrub
-	line := "no whole pass yet"
+	line := "no scrub has finished yet"
 	if x.Ended != 0 {
-		line = fmt.Sprintf("the last whole pass ended %s: it checked %s, and read %s", ago(x.Ended, s.At), human.Count(x.Objects, "object"), Bytes(x.Bytes))
+		line = fmt.Sprintf("the last scrub finished %s: it checked %s, and read %s", ago(x.Ended, s.At), human.Count(x.Objects, "object"), Bytes(x.Bytes))
 	}
 	if x.Overdue {
 		line += "; the next is OVERDUE"

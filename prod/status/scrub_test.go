@@ -20,7 +20,7 @@ func TestStatusOfTheScrub(t *testing.T) {
 		pauses       []auditor.Pause
 		line, reason string
 	}{
-		{line: "no whole pass yet"},
+		{line: "no scrub has finished yet"},
 		{summary: scrub.Summary{Ended: now - day, Since: now - day, Objects: 3, Bytes: 2048}, line: "it checked 3 objects, and read 2.0 KiB"},
 		{summary: scrub.Summary{Ended: now - 9*day, Since: now - 9*day}, line: "OVERDUE"}, // The server was stopped.
 		{summary: stalled, line: "OVERDUE; a pass is running", reason: "does not finish its pass"},

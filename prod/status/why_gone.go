@@ -82,7 +82,7 @@ func (o *Overview) recordsOf(gone []goneStream) (dead deadRecords) {
 }
 
 // erased is what can be confirmed of dead records that no row watches any more.
-const erased = "no byte of it is left in the cluster's objects. Copies, and a bucket's soft delete, may still have them"
+const erased = "no byte of it is left in the cluster's objects, unless a recovery has copied it into another stream. Copies of the bucket, and a bucket's soft delete, may still have them"
 
 // whyGoneStream explains a stream that has no name any more.
 func (o *Overview) whyGoneStream(ctx context.Context, what string) (Explanation, error) {

@@ -25,7 +25,7 @@ func TestAServerFindsALostAndALeakedObjectByItself(t *testing.T) {
 		slots, err := filepath.Glob(filepath.Join(l.objects, "chain", "*", "*", "*"))
 		return err == nil && slots == nil
 	})
-	l.awaitHealthy("data", "the last whole pass ended")
+	l.awaitHealthy("data", "the last scrub finished")
 
 	must(t, os.Remove(filepath.Join(l.objects, lost.key)))
 	l.put(leaked)
@@ -38,7 +38,7 @@ func TestAServerFindsALostAndALeakedObjectByItself(t *testing.T) {
 	}
 	await(t, "the console agrees", func() bool {
 		page := l.server.Page("/console/status")
-		return strings.Contains(page, "the last whole pass ended") && strings.Contains(page, "nothing would ever delete")
+		return strings.Contains(page, "the last scrub finished") && strings.Contains(page, "nothing would ever delete")
 	})
 
 	l.put(lost)

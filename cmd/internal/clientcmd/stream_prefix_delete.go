@@ -14,8 +14,8 @@ import (
 	"nova/prod/transfer"
 )
 
-const aboutDelete = `Deletes a stream. The command prints two commands to keep: one undoes the deletion, and the other
-proves later that the records are erased.
+const aboutDelete = `Deletes a stream. The command prints two commands to keep: the first undoes the deletion, and the
+second, in the last line, proves later that the records are erased.
 
 To erase a user, give --prefix P instead of NAME. The command then revokes the issued tokens whose
 scope lies within the prefix, and deletes all streams whose names begin with it. The prefix must not
@@ -96,7 +96,7 @@ func (s *streamCommand) hintProof(c *cmdio.Call, flags url.Values, stream string
 	if s.caFile != "" {
 		flags.Set("ca-file", s.caFile)
 	}
-	c.PrintErrf("To prove the erasure later, keep this command, which needs an administrator's token:\n  %s\n", shellLine("nova why", stream, flags))
+	c.PrintErrf("To prove the erasure later, keep this command, which needs a token that may list the whole basin:\n  %s\n", shellLine("nova why", stream, flags))
 }
 
 // hintProofOfStream prints nothing if the server does not answer: the stream is deleted all the same.

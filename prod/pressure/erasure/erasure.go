@@ -74,7 +74,7 @@ func (o *Outlook) Gone(due core.Ms, rounds int) Estimate {
 	}
 	if o.HeldUntil > due {
 		e.At = max(e.At, o.HeldUntil+o.BackupEvery)
-		e.delay("the hold of a recovery stops deletion until %s, or while that runs: nova status says how to end it", instant(o.HeldUntil))
+		e.delay("the hold of a recovery stops deletion until %s, and beyond that if the recovery still runs. To end the hold, finish or abort the recovery", instant(o.HeldUntil))
 	}
 	if o.NewestBackup != 0 && o.Now-o.NewestBackup > lateBackups*o.BackupEvery {
 		e.Stalled = true
@@ -119,6 +119,9 @@ func (e Estimate) Until() string {
 // ForFullDisk says when the slots of the last appends, and what is deleted now, make room.
 func (o *Outlook) ForFullDisk() string {
 	e := o.Slots(o.Now)
+	if o.HeldUntil > o.Now {
+		e.delay("nova status has the command of the recovery")
+	}
 	wait := human.Span(time.Duration(e.At-o.Now) * time.Millisecond)
 	return strings.Join(append([]string{fmt.Sprintf("Shared objects and deleted records may stay for %s, %s", wait, e.Until())}, e.Delays...), "; ")
 }
