@@ -91,16 +91,12 @@ A worker's batches
   your results may be the last copy of its records.
 
 When CMD fails or is stopped
-  A batch fails if any program in CMD fails, or if CMD reads none or only a part of the batch, as head
-  does. The worker then names the records and exits with 1, and its next run repeats the batch.
-  --limit 1 finds a record at which CMD always fails. A grep that finds nothing fails too. To allow
-  that, write:
+  A batch fails if any program in CMD fails, or if CMD stops reading in the middle of it, as head does.
+  The worker then names the records and exits with 1, and its next run repeats the batch. --limit 1
+  finds a record at which CMD always fails. A grep that finds nothing fails too. To allow that, write:
     { grep PATTERN || [ $? = 1 ]; }
 
-  The worker cannot see how much CMD has read through /dev/stdin, or what it did with records that it
-  has read ahead. If TMPDIR is mounted with noatime, a read through /dev/stdin counts as none. For such
-  a CMD, and for one that does not need the records, write:
-    --exec 'CMD; cat >/dev/null'
+  If CMD reads nothing and exits with 0, the batch is done, so CMD may use it only as a signal.
 
   If you stop the worker, its next run also repeats the current batch. The process group of CMD gets
   SIGTERM, and SIGKILL two seconds later, or at once if the worker is killed. Programs that leave the

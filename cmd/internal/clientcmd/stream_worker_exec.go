@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"nova/internal/human"
 	"nova/internal/retry"
 	"nova/prod/client"
@@ -151,27 +149,15 @@ func (w *workerCommand) run(input *os.File) (err error) {
 	return err
 }
 
-// checkRead fails unless the command has read its batch to the end, as the offset of their shared file shows. A command
-// that opens /dev/stdin again, or maps it, leaves the offset at zero. Then only the file's time of access shows a read,
-// and not how far that went.
+// checkRead fails if the command has stopped within its batch, as the offset of their shared file shows. An offset of
+// zero is no fault: the command may have opened /dev/stdin again, or may only want to be woken.
 func (w *workerCommand) checkRead(input *os.File) error {
 	offset, err := input.Seek(0, io.SeekCurrent)
-	if err != nil || offset >= int64(len(w.batch)) {
+	if err != nil || offset == 0 || offset >= int64(len(w.batch)) {
 		return err
 	}
-	if offset > 0 {
-		return fmt.Errorf("it has read only %d of the batch's %d bytes, and must read its input to the end", offset, len(w.batch))
-	}
-	var file unix.Stat_t
-	if err := unix.Fstat(int(input.Fd()), &file); err != nil || !time.Unix(file.Atim.Unix()).Equal(neverRead) {
-		return err
-	}
-	return errors.New("it has not read the records on its standard input. " +
-		"If it does not need them, or reads them through /dev/stdin, end the command with '; cat >/dev/null'")
+	return fmt.Errorf("it has read only %d of the batch's %d bytes, and must read its input to the end", offset, len(w.batch))
 }
-
-// neverRead is the time of access of a new batch. It is before the file's last change, so relatime notes the first read.
-var neverRead = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // endGroup asks the processes of a group to end, and kills those that are left after stopGrace.
 func endGroup(id int) {
@@ -192,7 +178,7 @@ func unlinkedFile(content []byte) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", remedy, err)
 	}
-	if err = errors.Join(os.Chtimes(file.Name(), neverRead, time.Time{}), os.Remove(file.Name())); err == nil {
+	if err = os.Remove(file.Name()); err == nil {
 		_, err = file.WriteAt(content, 0)
 	}
 	if err != nil {

@@ -78,30 +78,13 @@ func TestACommandThatReadsPartOfItsBatchFailsIt(t *testing.T) {
 	})
 }
 
-func TestACommandThatReadsNothingFailsItsBatch(t *testing.T) {
-	const remedy = "; cat >/dev/null"
-	for _, script := range []string{"true", "true </dev/stdin"} {
+func TestACommandMayLeaveItsInputUntouched(t *testing.T) {
+	for script, want := range map[string]string{"echo woken": "woken woken", "cat /dev/stdin | wc -l": "1000 500"} {
 		withTailServer(t, 1500, func(s *tailServer) {
-			s.wantRun(1, "", remedy, "--exec", script)
-			s.wantRun(0, "woken woken", "", "--exec", "echo woken"+remedy)
+			s.wantRun(0, want, "", "--exec", script)
+			s.wantRun(0, "", "", "--exec", script)
 		})
 	}
-}
-
-func TestACommandMayOpenItsInputAgain(t *testing.T) {
-	file, err := unlinkedFile([]byte("x"))
-	must(t, err)
-	defer func() { _ = file.Close() }()
-	_, err = file.ReadAt(make([]byte, 1), 0)
-	must(t, err)
-	script := "cat /dev/stdin | wc -l"
-	if (&workerCommand{batch: []byte("x")}).checkRead(file) != nil { // TMPDIR is mounted with noatime.
-		script += "; cat >/dev/null"
-	}
-	withTailServer(t, 1500, func(s *tailServer) {
-		s.wantRun(0, "1000 500", "", "--exec", script)
-		s.wantRun(0, "", "", "--exec", script)
-	})
 }
 
 func TestAGrepWithoutMatchesIsToldHowToPass(t *testing.T) {
@@ -114,7 +97,7 @@ func TestAGrepWithoutMatchesIsToldHowToPass(t *testing.T) {
 
 // Whichever shell has pipefail, a command's output stays what it is in /bin/sh.
 func TestEchoIsThatOfSh(t *testing.T) {
-	const script = `echo 'a\tb'; echo -n c; cat >/dev/null`
+	const script = `echo 'a\tb'; echo -n c`
 	want, err := exec.Command("/bin/sh", "-c", script).Output()
 	must(t, err)
 	withTailServer(t, 1, func(s *tailServer) {
