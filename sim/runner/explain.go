@@ -3,6 +3,7 @@ package runner
 import (
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 
 	"nova/internal/remedy"
@@ -46,5 +47,7 @@ func (r *Records) Explain(out io.Writer, run Run) (path string, err error) {
 
 // KeepCommand advises the command that makes a shrunk record a regression test.
 func KeepCommand(path string) string {
-	return fmt.Sprintf("Keep it as a test, which passes once the bug is fixed: cp %s scenarios/regress/\n", remedy.ShellWord(path))
+	test := "TestRegress$/" + strings.TrimSuffix(filepath.Base(path), record.Ext)
+	return fmt.Sprintf("Keep it as a test, which passes once the bug is fixed: cp %s scenarios/regress/\nThen run that test: go test ./scenarios -run %s\n",
+		remedy.ShellWord(path), remedy.ShellWord(test))
 }
