@@ -110,6 +110,8 @@ func FindCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 	switch {
 	case len(meant) == 1:
 		return meant[0], nil
+	case len(all) > 0 && len(meant) == 0 && which != "":
+		return format.Cluster{}, fmt.Errorf("--cluster names %q, but the buckets hold %s: correct the bucket, or give --cluster that name or id", which, listClusters(all))
 	case len(all) > 0:
 		return format.Cluster{}, fmt.Errorf("the buckets hold %s: give --cluster with the id of the one that is meant", listClusters(all))
 	}

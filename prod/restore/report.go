@@ -120,8 +120,8 @@ func progressOf(r *corerestore.Report) string {
 // undoneByRestore is what no backup and no log has.
 var undoneByRestore = []string{
 	"the log of nova deletions, and pauses that had not reached the bucket",
-	"any command that has warned that a restore would undo it: run it again",
-	"the removal of records that have expired since the backup: reads still hide them, unless their retention was lengthened or lifted",
+	"if an earlier command has warned that it could not save its change in the bucket, run that command again",
+	"records that have expired since the backup are stored again, but reads hide them, unless their retention was lengthened or lifted",
 }
 
 type restoreReport struct {

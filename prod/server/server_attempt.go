@@ -149,7 +149,7 @@ func (a *attempt) examineEmpty(ctx context.Context) error {
 			a.facts.Attempt, err = restore.CompareRestore(ctx, a.Config, a.options())
 		}
 	case a.Options.Cluster != "" && a.served == "": // If the buckets lack it, their address is wrong.
-		a.facts.Metastore, a.cause = start.Lost, fmt.Errorf("--cluster names %s, and %s is empty: add --restore, or leave --cluster out to make a new one", a.Options.Cluster, a.Name)
+		a.facts.Metastore, a.cause = start.Lost, fmt.Errorf("--cluster names %s, and %s is empty: add --restore, and check --bucket and its prefix. Leave --cluster out only to make a new one", a.Options.Cluster, a.Name)
 	}
 	return err
 }
