@@ -20,6 +20,7 @@ func TestActingOnAPrefix(t *testing.T) {
 	for name, test := range map[string]func(terminal){
 		"wrong prefixes": terminal.wrongPrefixes, "tokens": terminal.tokensOfAPrefix, "settings": terminal.settingsOfAPrefix,
 		"usage": terminal.usageOfAPrefix, "times": terminal.timesOfAnExport, "events": terminal.deletionsAsEvents,
+		"proofs": terminal.proofsByHand, "undos": terminal.printedUndos,
 	} {
 		t.Run(name, func(t *testing.T) { u.T = t; test(u) })
 	}
@@ -65,7 +66,7 @@ func (u terminal) wrongPrefixes() {
 	}
 	u.does("", 2, "needs a setting", "stream set --yes --prefix wrong/42/")
 	u.does("", 1, "this confirms no erasure", "why --prefix wrnog/42/")
-	u.does("", 1, "not erased: 1 stream exists", "why --prefix wrong/42/ --deleted-at 2020-01-01")
+	u.does("", 1, "not erased: 1 stream exists", "why --prefix wrong/42/ --deleted-at 2020-01-01 -b nova-default")
 	u.does("", 2, "--basin needs --prefix", "why wrong/42/a -b nova-default")
 
 	admin := os.Getenv("NOVA_TOKEN")
@@ -74,6 +75,40 @@ func (u terminal) wrongPrefixes() {
 	u.Setenv("NOVA_TOKEN", admin)
 	u.prints("a\n", "stream read wrong/42/a")
 	u.does("", 0, `"infinite"`, "stream set wrong/42/a")
+}
+
+func (u terminal) proofsByHand() {
+	u.does("a", 0, "", "stream append proofs/live")
+	const why = "why --deleted-at 2020-01-01 "
+	u.does("", 2, "give --basin nova-default proofs/live", why+"nova-default/proofs/live")
+	u.does("", 2, "give --basin nova-default --prefix proofs/", why+"--prefix nova-default/proofs/")
+	u.does("", 2, "needs --basin", why+"nova-default")
+	u.does("", 1, "not erased", why+"--basin nova-default proofs/live")
+	const never = "why --deleted-at 2100-01-01 --basin nova-default proofs/never"
+	u.does("", 1, "the time that was given as --deleted-at", never)
+	u.does("", 1, "An unfinished recovery", never)
+	u.does("", 0, "", "stream delete proofs/live")
+	u.does("", -1, "the last deletion there that Nova knows of", "why --prefix proofs/")
+}
+
+func (u terminal) printedUndos() {
+	lacks := func(text, line string) {
+		u.Helper()
+		if code, _, errs := nova(u.T, "", strings.Fields(line)...); code != 0 || strings.Contains(errs, text) {
+			u.Errorf("nova %s: exit code %d, %q", line, code, errs)
+		}
+	}
+	u.does("", 0, "", "stream create undos/plain --max-age 1d")
+	lacks("stream recover", "stream set undos/plain --max-age 2d")
+	lacks("stream recover", "stream set undos/plain --max-age 2d")
+	u.does("", 0, "stream recover", "stream set undos/plain --max-age 1d")
+	lacks("key", "stream delete undos/plain")
+
+	u.does("", 0, "", "basin create secret-basin --cipher aes-256-gcm")
+	for _, what := range []string{"undos/a", "--yes --prefix undos/"} {
+		u.does("", 0, "", "stream create -b secret-basin undos/a")
+		u.does("", 0, "the undo needs the key", "stream delete -b secret-basin "+what)
+	}
 }
 
 func (u terminal) tokensOfAPrefix() {

@@ -46,8 +46,8 @@ func erasureMetrics(ctx context.Context, s scrape, c *cluster.Cluster) {
 	}
 }
 
-// ExplainErasure puts the answer to a question about an erasure into words.
-func ExplainErasure(answer s2.Erasure, spell remedy.Speller) Explanation {
+// ExplainErasure puts the answer to a question about an erasure into words. The question had the time given, or 0.
+func ExplainErasure(answer s2.Erasure, given int64, spell remedy.Speller) Explanation {
 	e := Explanation{Kind: "prefix", Name: answer.Basin + "/" + answer.Prefix, Erasure: &answer}
 	if answer.Stream != "" {
 		e.Kind, e.Name = "stream", answer.Basin+"/"+answer.Stream
@@ -64,14 +64,18 @@ func ExplainErasure(answer s2.Erasure, spell remedy.Speller) Explanation {
 		if answer.DeletedAt != 0 {
 			e.State = "no stream exists there, but the time of the last deletion is not certain"
 			e.tell(core.Ms(answer.DeletedAt), "the last deletion there that an audit log names is erased, but the logs may lack a later one")
-			e.tell(0, "for a proof, run the command that the deletion has printed, or give the present time as that of the deletion (nova why --deleted-at), and repeat that command later")
+			e.tell(0, "for a proof, run the command that the deletion has printed, or give the present time as that of the deletion (nova why --deleted-at), and use that same time in each later try")
 			return e
 		}
 		e.State = "no stream exists there, and no deletion is known"
 		e.tell(0, "this confirms no erasure: check the basin and the prefix, or run the command that the deletion has printed")
 		return e
 	}
-	e.tell(core.Ms(answer.DeletedAt), "the time of the last deletion: no stream has this name or prefix now")
+	what := "the time that was given as --deleted-at"
+	if answer.DeletedAt != given {
+		what = "the last deletion there that Nova knows of"
+	}
+	e.tell(core.Ms(answer.DeletedAt), "%s: no stream has this name or prefix now", what)
 	if answer.ErasedBefore == 0 {
 		e.tell(0, "the cluster has no erasure time yet")
 	} else {
@@ -88,7 +92,7 @@ func ExplainErasure(answer s2.Erasure, spell remedy.Speller) Explanation {
 	}
 	if len(answer.HeldBy) == 0 {
 		e.tell(0, "ask again later: the erasure time passes a deletion once all shared and compacted objects of that time are deleted. "+
-			"A parked task or a leaked object can hold that up, which %s reports", spell.Command("nova status"))
+			"An unfinished recovery, a parked task or a leaked object can hold that up, which %s reports", spell.Command("nova status"))
 	}
 	return e
 }

@@ -84,7 +84,8 @@ func (o *Overview) holdLine(h restore.Held) string {
 		token = " with the token that began it"
 	}
 	return fmt.Sprintf("the unfinished recovery of %s holds all garbage until %s. Adding --abort to the following command would end that hold, "+
-		"delete the unfinished copy, and give up the records that only the hold keeps. If the recovery has stopped, resume it%s: %s",
+		"delete the unfinished copy, and give up the records that only the hold keeps. For an encrypted stream, add --encryption-key-file. "+
+		"If the recovery has stopped, resume it%s: %s",
 		nameOf(h.Basin, h.Stream), human.Moment(h.Until), token, recoverCommand(o.config.Spell, h.Recovery))
 }
 

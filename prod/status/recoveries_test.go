@@ -20,6 +20,9 @@ func TestAStatusOffersOnlyToResumeARecovery(t *testing.T) {
 	if len(s.Reasons) != 2 || !strings.HasSuffix(s.Reasons[0], resume) || !strings.Contains(s.Reasons[1], "repeat your command") {
 		t.Errorf("%q", s.Reasons)
 	}
+	if !strings.Contains(s.Reasons[0], "--encryption-key-file") {
+		t.Errorf("it does not say that a key may be needed: %s", s.Reasons[0])
+	}
 	if text := strings.Join(s.Reasons, "\n"); strings.Count(text, "--abort") != 1 || !strings.Contains(text, "Adding --abort") || strings.Count(text, "nova ") != 1 {
 		t.Error(text)
 	}

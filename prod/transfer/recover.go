@@ -101,7 +101,7 @@ func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
 	}
 	s, err := r.begin(ctx, past.Cluster())
 	if err != nil {
-		return "", &Unfinished{error: unchanged(err), Held: past.IsHeld()}
+		return "", &Unfinished{error: notBegun(past, err), Held: past.IsHeld()}
 	}
 	past.Describe(ctx, name+cmp.Or(r.Prefix, s.implied), s.order)
 	if s.order.Prefix != typed.Prefix {
@@ -122,6 +122,15 @@ func (r *Recovery) Run(ctx context.Context) (elsewhere string, err error) {
 
 func unchanged(err error) error { return fmt.Errorf("nothing was changed: %w", err) }
 
+// notBegun is the error of a run that has copied nothing. Its hold stays, so that the user has time to correct the
+// command, unless the time itself was wrong.
+func notBegun(past *restore.Past, err error) error {
+	if !past.IsHeld() || errors.As(err, new(*WrongTime)) {
+		return unchanged(err)
+	}
+	return fmt.Errorf("nothing was copied, but the recovery has placed a hold that stops all deletion: %w", err)
+}
+
 func (s *session) copyFrom(ctx context.Context, past *restore.Past) error {
 	source, stop := server.ServePast(past, s.keyOptions()...)
 	defer stop()
@@ -139,7 +148,7 @@ func (s *session) copyFrom(ctx context.Context, past *restore.Past) error {
 		err = s.checkRoom(ctx, past, target)
 	}
 	if err != nil {
-		return unchanged(err)
+		return notBegun(past, err)
 	}
 	c.Parallel, c.HasKey, c.Report, c.recovered = 16, s.Key != nil, s.OnWarning, s.OnCreated
 	c.Prefix, c.implied, c.acceptsLoss = s.order.Prefix, s.implied, s.AcceptLoss

@@ -44,7 +44,8 @@ func TestTheAdviceAroundAnUndoWorks(t *testing.T) {
 	must(t, err)
 	token := strings.TrimSpace(string(issued))
 	undo := local(advised(t, as(token, true, "stream", "delete", "events", "--server", u.server.URL), "--bucket:")...)
-	if out := as(token[:len(token)-4]+"AAAA", false, undo...); !strings.Contains(out, "NOVA_TOKEN=TOKEN nova stream recover") {
+	if out := as(token[:len(token)-4]+"AAAA", false, undo...); !strings.Contains(out, "NOVA_TOKEN=TOKEN nova stream recover") ||
+		!strings.Contains(out, "has placed a hold") || strings.Contains(out, "nothing was changed") {
 		t.Error(out)
 	}
 	resume := advised(t, r.run(true, "bytes may remain until", local("why", "acme/events")...), "resume it:")
@@ -69,7 +70,7 @@ func TestTheAdviceAroundAnUndoWorks(t *testing.T) {
 	// A change of a policy names the old one.
 	u.call(true, "had --max-age 0", "stream", "set", "events", "--max-age", "180d")
 	out := u.call(true, "had --max-age 180d", "stream", "set", "events", "--max-age", "2s")
-	r.run(true, `"age":15552000`, advised(t, out, "dropped record:")...)
+	r.run(true, `"age":15552000`, advised(t, out, "have already expired:")...)
 	r.run(true, "The original had --max-age 180d", printed(t, out)...)
 	u.call(true, "Existing streams keep", "basin", "set", client.DefaultBasin, "--max-age", "1h")
 	u.call(true, "was --max-age 1h", "basin", "set", client.DefaultBasin, "--max-age", "30d")

@@ -163,7 +163,7 @@ func TestARecoveryFindsItsClusterAndItsTime(t *testing.T) {
 
 	astray := r.Command(r.nova, again...)
 	astray.Env = append(astray.Env, "NOVA_SERVER="+a.URL)
-	if out, err := astray.CombinedOutput(); err == nil || !strings.Contains(string(out), "nothing was changed: the server is of another cluster") {
+	if out, err := astray.CombinedOutput(); err == nil || !strings.Contains(string(out), "nothing was copied, but the recovery has placed a hold that stops all deletion: the server is of another cluster") {
 		t.Errorf("with the other cluster in NOVA_SERVER: %v\n%s", err, out)
 	}
 	r.run(true, "3 records", again...)

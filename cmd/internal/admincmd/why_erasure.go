@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +17,7 @@ import (
 	"nova/cmd/internal/connect"
 	"nova/cmd/internal/target"
 	"nova/internal/human"
+	"nova/internal/remedy"
 	"nova/prod/client"
 	"nova/prod/proof"
 	"nova/prod/s2"
@@ -31,7 +34,7 @@ type erasureFlags struct {
 func (e *erasureFlags) register(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&e.prefix, "prefix", "", "instead of WHAT: prove the erasure of the streams whose names begin with this, such as users/42/")
-	f.Func("deleted-at", "the `time` that nova stream delete has printed; with it, WHAT is a stream of --basin", func(text string) (err error) {
+	f.Func("deleted-at", "the `time` that nova stream delete has printed; it needs --basin, and WHAT is then only the name of a stream", func(text string) (err error) {
 		e.deletedAt, err = human.ParseTime(text, time.Now(), human.Past)
 		return err
 	})
@@ -53,6 +56,8 @@ func checkWhyArgs(c *cobra.Command, given []string) error {
 	switch {
 	case isTyped("prefix") && len(given) > 0:
 		return cli.Usage(c, errors.New("give either a name, or --prefix"))
+	case isTyped("deleted-at") && !isTyped("basin"):
+		return cli.Usage(c, errProofWithoutBasin(c, given))
 	case isTyped("prefix"):
 		return nil
 	case !isTyped("deleted-at") && isTyped("basin"):
@@ -61,6 +66,20 @@ func checkWhyArgs(c *cobra.Command, given []string) error {
 		return cli.Usage(c, errors.New("--server needs --prefix or --deleted-at: any other question needs the metastore, such as --data"))
 	}
 	return cli.Args(cobra.ExactArgs(1))(c, given)
+}
+
+// errProofWithoutBasin refuses to guess the basin. Other questions name a stream as basin/stream, and a proof would
+// call a stream of that whole name gone.
+func errProofWithoutBasin(c *cobra.Command, given []string) error {
+	const rule = "--deleted-at needs --basin on the command line, and a name or prefix that does not include the basin"
+	flag, name := "--prefix ", c.Flag("prefix").Value.String()
+	if len(given) > 0 {
+		flag, name = "", given[0]
+	}
+	if basin, rest, _ := strings.Cut(name, "/"); rest != "" && s2.CheckBasinName(basin) == nil {
+		return fmt.Errorf("%s: if %s is the basin, give --basin %[2]s %s%s", rule, basin, flag, remedy.Argument(rest))
+	}
+	return errors.New(rule + ": use the command that the deletion has printed")
 }
 
 // explain asks a server, unless the command line names a metastore.
@@ -83,5 +102,5 @@ func (e *erasureFlags) explain(ctx context.Context, c *cmdio.Call, cl *connect.C
 	} else {
 		answer, err = e.remote.AskErasure(c, q)
 	}
-	return status.ExplainErasure(answer, c.Speller()), err
+	return status.ExplainErasure(answer, q.DeletedAt, c.Speller()), err
 }

@@ -78,13 +78,18 @@ func deletionCounts(d *client.Deletion) string {
 // undoOfPrefix says how to bring the streams of a prefix back under their own names.
 func (r *Remote) undoOfPrefix(c *cmdio.Call, e client.Extent, clock client.Clock) string {
 	var is client.Cluster
-	if cl, err := r.Client(client.Patience(time.Second)); err == nil {
+	cl, err := r.Client(client.Patience(time.Second))
+	if err == nil {
 		is, _ = cl.Cluster(c.Context()) // Without an answer the user adds the flags.
 	}
 	flags, lacking := recoverFlags(c, is, clock.Before)
 	flags.Set("prefix", e.Prefix)
 	flags.Set("to", e.Basin)
-	return undoHint(clock.Before.Add(clock.UndoWindow), lacking, recoverLine(transfer.Name{Basin: e.Basin}, flags))
+	hint := undoHint(clock.Before.Add(clock.UndoWindow), lacking, recoverLine(transfer.Name{Basin: e.Basin}, flags))
+	if err != nil {
+		return hint
+	}
+	return keyNote(c.Context(), cl, e.Basin, flags) + hint
 }
 
 // hintProof prints the command that proves the erasure of a stream, or of the prefix in flags. It always names the
