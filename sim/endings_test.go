@@ -133,7 +133,7 @@ func TestARangeStopsAfterAFewViolationsAndKeepsOneRecordOfEachKindAndOneShrunk(t
 func TestAFailingSeedEndsInARegressionTest(t *testing.T) {
 	cmd, _ := withBug(t, "any slot", "-seed 7 -no-backups")
 	out := failingOutput(t, cmd, "Shrinking seed 7, for up to 4 million effects.\n", " runs: from ", "the story of chain/", "the bytes are stored")
-	advice := regexp.MustCompile(`cp (\S+) scenarios/regress/\n`).FindStringSubmatch(out)
+	advice := regexp.MustCompile(`cp (\S+) scenarios/regress/ && go test \./scenarios -run 'TestRegress\$/law-[\w-]+'\n`).FindStringSubmatch(out)
 	if advice == nil {
 		t.Fatalf("it advises no command:\n%s", out)
 	}

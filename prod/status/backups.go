@@ -136,7 +136,7 @@ func (s *Status) windowLine() string {
 	if s.Backups.Oldest == 0 {
 		return fmt.Sprintf("the window is %s", human.Rounded(s.Backups.UndoWindow))
 	}
-	return fmt.Sprintf("the window is %s; at present the backups let nova stream recover go back to %s", human.Rounded(s.Backups.UndoWindow), human.Moment(s.Backups.Oldest))
+	return fmt.Sprintf("the window is %s; at present a recovery can go back to %s", human.Rounded(s.Backups.UndoWindow), human.Moment(s.Backups.Oldest))
 }
 
 // tellFloor says so if a deletion that is due at a time rests on a row that the backups lack.

@@ -47,7 +47,7 @@ func buildDifference(file, this build, isSameRun bool) string {
 	case isSameRun && !otherCommit && !otherGo:
 		return ""
 	case file == this:
-		return fmt.Sprintf("the build differs from the file's, because the same choices give another run: both are of %s, so look for an uncommitted change or an overlay", this)
+		return fmt.Sprintf("the build differs from the file's, because the same choices give another run: both are of %s, so look for an uncommitted change or an overlay, such as a mutant", this)
 	}
 	return fmt.Sprintf("the build differs from the file's: that was of %s, and this is of %s", file, this)
 }

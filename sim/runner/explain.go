@@ -48,6 +48,6 @@ func (r *Records) Explain(out io.Writer, run Run) (path string, err error) {
 // KeepCommand advises the command that makes a shrunk record a regression test.
 func KeepCommand(path string) string {
 	test := "TestRegress$/" + strings.TrimSuffix(filepath.Base(path), record.Ext)
-	return fmt.Sprintf("Keep it as a test, which passes once the bug is fixed: cp %s scenarios/regress/\nThen run that test: go test ./scenarios -run %s\n",
+	return fmt.Sprintf("Keep it as a test, which passes once the bug is fixed: cp %s scenarios/regress/ && go test ./scenarios -run %s\n",
 		remedy.ShellWord(path), remedy.ShellWord(test))
 }
