@@ -85,7 +85,7 @@ func (u terminal) proofsByHand() {
 	u.does("", 2, "needs --basin", why+"nova-default")
 	u.does("", 1, "not erased", why+"--basin nova-default proofs/live")
 	const never = "why --deleted-at 2100-01-01 --basin nova-default proofs/never"
-	u.does("", 1, "the time that was given as --deleted-at", never)
+	u.does("", 1, "the time of deletion that you have given", never)
 	u.does("", 1, "An unfinished recovery", never)
 	u.does("", 0, "", "stream delete proofs/live")
 	u.does("", -1, "the last deletion there that Nova knows of", "why --prefix proofs/")

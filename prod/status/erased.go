@@ -71,7 +71,7 @@ func ExplainErasure(answer s2.Erasure, given int64, spell remedy.Speller) Explan
 		e.tell(0, "this confirms no erasure: check the basin and the prefix, or run the command that the deletion has printed")
 		return e
 	}
-	what := "the time that was given as --deleted-at"
+	what := "the time of deletion that you have given"
 	if answer.DeletedAt != given {
 		what = "the last deletion there that Nova knows of"
 	}
