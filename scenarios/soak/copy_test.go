@@ -48,7 +48,7 @@ func TestServeRefusesACopyWhileItsOriginalRuns(t *testing.T) {
 	s.must(s.server.Start(s.nova))
 	load := s.load()
 	copied := s.snapshot()
-	s.run(false, copied, "status", "--data", copied)
+	s.run(false, copied, "status", "--json", "--data", copied)
 	s.must(os.Remove(filepath.Join(copied, "etcd", "nova-in-use"))) // As if release 0.4 ran.
 	for range 2 {
 		s.refused("is a copy", "--data", copied)
