@@ -115,7 +115,7 @@ func FindCluster(ctx context.Context, c *Config, which string) (format.Cluster, 
 	case len(all) > 0:
 		return format.Cluster{}, fmt.Errorf("the buckets hold %s: give --cluster with the id of the one that is meant", listClusters(all))
 	}
-	return format.Cluster{}, errors.Join(fmt.Errorf("no cluster is found in the buckets %q: check their names, their prefix and the address of the store", c.Buckets[core.Standard]), failed)
+	return format.Cluster{}, errors.Join(fmt.Errorf("no cluster is found in the buckets %q: check their names, --s3-prefix and --s3", c.Buckets[core.Standard]), failed)
 }
 
 // OpenBuckets opens the stores of a cluster without asking etcd. A class without buckets gets the
