@@ -33,12 +33,12 @@ type twoBuckets struct {
 	c    *client.Client
 }
 
-// newTwoBuckets has releaseWithoutHomeCheck make the cluster, and runs this one's star.
+// newTwoBuckets has releaseWithoutHomeCheck make the cluster and run its star. Commands are those of this release.
 func newTwoBuckets(t *testing.T) *twoBuckets {
 	first, nova := novabin.Release(t, releaseWithoutHomeCheck), novabin.Current(t)
 	f := fleet.Start(t, first, fleet.Config{Buckets: []string{secondBucket}, InitFlags: []string{localDials, bothBuckets}, ReadLatency: time.Millisecond})
 	b := &twoBuckets{disaster: disaster{Fleet: f, t: t, nova: nova}, root: filepath.Join(f.Objects("nova")[0], "..", "..", "..")}
-	b.star = f.Star(nova, "star", localDials, bothBuckets)
+	b.star = f.Star(first, "star", localDials, bothBuckets)
 	b.c = f.Client(time.Minute, b.star)
 	return b
 }
@@ -108,16 +108,20 @@ func (b *twoBuckets) awaitRewrite() {
 func TestBucketOrder(t *testing.T) {
 	tier.Soak(t)
 	b := newTwoBuckets(t)
-	for _, command := range [][]string{{"auditor"}, {"star", "--listen=127.0.0.1:0"}, {"verify"}, {"init"}, {"bucket", "repair"}} {
-		b.run(false, "keeps its compacted objects in bucket nova-standard", append(command, localDials, otherOrder)...)
-	}
-	b.run(false, "give the primary bucket as the first --standard-bucket", "auditor", localDials, "--standard-bucket="+secondBucket)
-
 	old := b.Auditor(novabin.Release(t, releaseWithoutHomeCheck), "old", localDials, otherOrder)
 	b.add("kept", 0, 100)
 	b.add("deleted", 0, 10)
 	b.awaitRewrite()
 	old.Stop()
+	b.star.Stop()
+	b.says(true, "the cluster is in format", "upgrade")
+
+	for _, command := range [][]string{{"auditor"}, {"star", "--listen=127.0.0.1:0"}, {"verify"}, {"init"}, {"bucket", "repair"}} {
+		b.run(false, "keeps its compacted objects in bucket nova-standard", append(command, localDials, otherOrder)...)
+	}
+	b.run(false, "give the primary bucket as the first --standard-bucket", "auditor", localDials, "--standard-bucket="+secondBucket)
+
+	b.must(b.star.Start(b.nova))
 	b.Auditor(b.nova, "auditor", localDials, bothBuckets)
 	b.must(b.c.Stream(client.DefaultBasin, "deleted").Delete(t.Context()))
 	await(t, "the reap-checks have found nothing in the home", func() bool { return b.Rows("due/teardown/")+b.Rows("due/reap/") == 0 })
@@ -130,19 +134,37 @@ func TestBucketOrder(t *testing.T) {
 	b.says(true, "every invariant holds", "verify")
 }
 
+func (b *twoBuckets) loseSecondBucket() {
+	b.must(os.Rename(filepath.Join(b.root, secondBucket), filepath.Join(b.root, "..", "away")))
+}
+
+func TestBucketGoneBeforeAnUpgrade(t *testing.T) {
+	tier.Soak(t)
+	b := newTwoBuckets(t)
+	b.add("kept", 0, 10)
+	b.star.Stop()
+	b.loseSecondBucket()
+	b.says(false, "nova upgrade", "bucket", "retire", secondBucket)
+	b.says(true, "", "upgrade", "--lost-bucket="+secondBucket)
+	b.says(true, "bucket second is retired", "bucket", "retire", secondBucket)
+	b.must(b.star.Start(b.nova))
+	b.reads("kept", 0, 10, "")
+}
+
 func TestBucketGone(t *testing.T) {
 	tier.Soak(t)
 	b := newTwoBuckets(t)
+	b.star.Stop()
+	b.says(true, "the cluster is in format", "upgrade")
+	b.must(b.star.Start(b.nova))
 	auditor := b.Auditor(b.nova, "auditor", localDials, bothBuckets)
 	b.add("kept", 0, 10)
 	b.says(true, "no record would be lost", "bucket", "retire", secondBucket, "--dry-run")
 	b.says(true, "paused", "pause", "--reason=test", "--for=1h", "trimcheck")
 	b.add("deleted", 0, 600) // more than a page of the trim-check
-	b.must(os.Rename(filepath.Join(b.root, secondBucket), filepath.Join(b.root, "..", "away")))
+	b.loseSecondBucket()
 	b.must(b.c.Stream(client.DefaultBasin, "deleted").Delete(t.Context()))
 	b.add("kept", 10, 20)
-	b.says(false, "run nova upgrade", "bucket", "retire", secondBucket)
-	b.says(true, "", "upgrade", "--lost-bucket="+secondBucket)
 	b.says(true, "bucket second is retired", "bucket", "retire", secondBucket)
 	b.says(true, "", "resume", "all")
 	b.run(false, "it still answers", "bucket", "retire", "nova-express", localDials, "--express-bucket="+homeBucket)

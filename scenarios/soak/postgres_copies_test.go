@@ -146,9 +146,10 @@ func TestPostgresIsSetBack(t *testing.T) {
 	p.Postgres.SetBack(old)
 	p.awaitEnd(olderThanBuckets, p.processes...)
 	stop()
-	for _, command := range []string{"star --listen 127.0.0.1:0", "auditor", "init", "upgrade", "backup now"} {
+	for _, command := range []string{"star --listen 127.0.0.1:0", "auditor", "init", "backup now"} {
 		p.run(false, olderThanBuckets, append(strings.Fields(command), p.flags...)...)
 	}
+	p.run(true, "the cluster is in format", append([]string{"upgrade"}, p.flags...)...) // It has nothing to change.
 	p.run(false, "metastore is in use", "restore")
 	p.restoreBoth()
 }
