@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing/iotest"
 	"time"
 
@@ -31,6 +32,7 @@ type crowd struct {
 	until   context.Context
 	clients sync.WaitGroup
 	users   int
+	stalls  atomic.Bool // it has readers that take nothing
 
 	ordinary, history, uploads *topic
 	chats                      []*topic
@@ -144,7 +146,8 @@ func (x *exchange) judgePart(d *reading, received io.Reader) {
 	})
 }
 
-// slowReaders must each get half of what their links take.
+// slowReaders must each get half of what their links take, or a quarter beside stalled readers. Those may keep most of
+// the small pool for budget.Patience, which is longer than a crowd lasts.
 func (c *crowd) slowReaders() {
 	c.start(24, func(u *user) {
 		x, d := c.replay(u)
@@ -155,7 +158,11 @@ func (c *crowd) slowReaders() {
 			_, x.err = io.CopyN(&received, x.body, 2*linkBytes)
 			time.Sleep(linkTick)
 		}
-		if x.err != nil || busy < crowdFor/2 {
+		least := crowdFor / 2
+		if c.stalls.Load() {
+			least /= 2
+		}
+		if x.err != nil || busy < least {
 			c.r.s.blame(fmt.Sprintf("%s: a slow reader got records for %v of %v (%v)", x.what, busy, crowdFor, x.err))
 		}
 		x.judgePart(d, &received)
@@ -164,6 +171,7 @@ func (c *crowd) slowReaders() {
 
 // stalledReaders must not keep another reader from the same large chunks.
 func (c *crowd) stalledReaders() {
+	c.stalls.Store(true)
 	c.start(1, func(u *user) {
 		time.Sleep(crowdFor / 4)
 		u.read(c.history, nil, s2.Read{From: s2.FromSeqNum, Start: bulkRecords, Count: new(uint64(1))}, s2.JSON) // It is judged by promptly.
