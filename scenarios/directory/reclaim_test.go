@@ -137,6 +137,15 @@ func (l *leaky) scrub() (out string, err error) {
 	return string(printed), err
 }
 
+// awaitNoSlots returns once nothing is left from which an auditor could rebuild a settled object.
+func (l *leaky) awaitNoSlots() {
+	l.t.Helper()
+	await(l.t, "the slots are deleted", func() bool {
+		slots, err := filepath.Glob(filepath.Join(l.objects, "chain", "*", "*", "*"))
+		return err == nil && slots == nil
+	})
+}
+
 // awaitViolations requires that status, the console and the metric report so many violations.
 func (l *leaky) awaitViolations(n, inWords string) {
 	l.t.Helper()
@@ -163,6 +172,7 @@ func (l *leaky) plant(t *testing.T) (leaks []savedObject, onlyCopy, committing s
 	replaced, trimmed, deleted, onlyCopy := l.settled("live"), l.settled("trimmed"), l.settled("deleted"), l.settled("lost")
 	l.stream("append", "live")
 	l.stream("trim", "trimmed", "1")
+	l.awaitNoSlots()
 	must(t, os.Remove(filepath.Join(l.objects, onlyCopy.key)))
 	l.operate(false, "see nova lost ls", "verify", "--report")
 	l.awaitViolations("0", "no intact copy") // Missing records have their own alert.

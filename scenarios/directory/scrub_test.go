@@ -21,10 +21,7 @@ func TestAServerFindsALostAndALeakedObjectByItself(t *testing.T) {
 	}
 	lost := l.settled("lost")
 	leaked, _ := l.settled("live").as(t, 1)
-	await(t, "the slots are deleted", func() bool {
-		slots, err := filepath.Glob(filepath.Join(l.objects, "chain", "*", "*", "*"))
-		return err == nil && slots == nil
-	})
+	l.awaitNoSlots()
 	l.awaitHealthy("data", "the last scrub finished")
 
 	must(t, os.Remove(filepath.Join(l.objects, lost.key)))
