@@ -2,6 +2,7 @@ package soak
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -142,7 +143,7 @@ func TestPostgresServerWithoutADatabaseBarsNobody(t *testing.T) {
 			p.expectService()
 			if !corrected { // The old primary returns, and leaves the cluster alone.
 				p.Postgres.Restart()
-				p.flags = append(p.flags, "--postgres", standby.URL())
+				p.flags[slices.Index(p.flags, "--postgres")+1] = standby.URL()
 				p.awaitLog("the cluster runs on another metastore: waiting", stranded)
 				p.expectService()
 				p.expectRestores(1)
