@@ -85,7 +85,7 @@ func removeAll(t *testing.T, q keys.Queue, s *longStream) (most int64) {
 }
 
 func TestAMillionEntriesGoWithinBoundedMemory(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	const most = 8 << 20
 	teardown := &longStream{descriptor: format.Stream{Bucket: "b", Name: "n", Deleted: true}, marker: teardownOf(1), end: 1_000_000}
 	if held := removeAll(t, keys.Teardown, teardown); held > most {

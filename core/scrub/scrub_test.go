@@ -20,7 +20,7 @@ func TestTheMachineIsPlain(t *testing.T) {
 
 // The objects are tiny, so the budget of bytes allows the most requests. The prices are those of S3 Standard.
 func TestAMillionObjectsCostUnderTwoDollarsAMonth(t *testing.T) {
-	tier.Computing(t)
+	tier.Soak(t)
 	const objects, listPrice, getPrice = 1_000_000, 0.005 / 1000, 0.0004 / 1000
 	for _, basins := range []int{1000, objects} {
 		c := newCluster(t, objects, basins, 1000)

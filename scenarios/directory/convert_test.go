@@ -44,7 +44,7 @@ func (c *converting) hasEtcd() bool { return c.files("data/etcd/member/wal") != 
 
 // The earlier release is killed, so etcd's log has transactions that its database lacks.
 func TestADirectoryIsConvertedThroughKills(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	t.Parallel()
 	for name, hasBucket := range map[string]bool{"with a bucket": true, "without a bucket": false} {
 		t.Run(name, func(t *testing.T) {

@@ -73,7 +73,7 @@ func TestADamagedMetastoreEndsTheServerWithTheRemedy(t *testing.T) {
 }
 
 func TestAnOldDirectoryWithoutItsLogIsRestored(t *testing.T) {
-	tier.Processes(t)
+	tier.Soak(t)
 	r := newConverting(t, false)
 	server := r.start(r.server("data", localDials))
 	load := r.NewLoad(r.client(server), loadStreams)

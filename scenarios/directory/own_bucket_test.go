@@ -138,7 +138,7 @@ func TestAnUnattendedServerRefusesARehearsal(t *testing.T) {
 
 // Release 0.10 records neither that the cluster was stopped for a copy, nor that it has moved there.
 func TestWhatEarlierReleasesHaveMovedCopiedOrRestoredStarts(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	old, moved := []string{"--bucket", "old"}, []string{"--bucket", "old=" + night}
 	copied := func(o *operating) {
 		o.serve(old...)

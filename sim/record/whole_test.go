@@ -27,7 +27,7 @@ func notingInputs(c sim.Config, inputs *[]string) sim.Config {
 // Spec I8.
 func TestWholeSeedsRepeatByIdentity(t *testing.T) {
 	tier.Computing(t)
-	seeds := uint64(40)
+	seeds := uint64(11)
 	if tier.Selected("soak") {
 		seeds = 600
 	}

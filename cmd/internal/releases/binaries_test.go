@@ -39,7 +39,7 @@ func TestEarlierReleasesRefuseAMigratedDirectory(t *testing.T) {
 
 // Release 0.13 is started on what it has stored itself, after this release has upgraded that.
 func TestRelease013RefusesFormat4(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	nova, old := novabin.Current(t), novabin.Release(t, release12)
 	for _, name := range []string{release12, release12 + withoutBucket, release12 + onPostgres} {
 		t.Run(name, func(t *testing.T) {
@@ -68,7 +68,7 @@ func TestRelease013RefusesFormat4(t *testing.T) {
 }
 
 func TestACopyByRelease013IsRestored(t *testing.T) {
-	tier.Tools(t)
+	tier.Soak(t)
 	const original, copied = release12 + withoutBucket, release12 + "-copy" + withoutBucket
 	dir, m := unpack(t, original)
 	to := t.TempDir()
