@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob"
 
 	"nova/internal/child"
@@ -62,13 +64,22 @@ func startAzurite(t *testing.T) server {
 	awaitPort(t, port)
 	key, err := azblob.NewSharedKeyCredential(azureAccount, azureKey)
 	must(t, err)
-	admin, err := azblob.NewClientWithSharedKeyCredential(url, key, nil)
+	admin, err := azblob.NewClientWithSharedKeyCredential(url, key, &azblob.ClientOptions{PerCallPolicies: []policy.Policy{knownVersion{}}})
 	must(t, err)
 	_, err = admin.CreateContainer(t.Context(), bucket, nil)
 	must(t, err)
 	cloud, err := azure.Connect(t.Context(), "", url, nil)
 	must(t, err)
 	return server{scheme: "az", flags: []string{"--cloud-endpoint", url}, config: store.Config{Cloud: cloud}, logs: "has run on an emulator only"}
+}
+
+// knownVersion replaces the SDK's version of the API, which is often too new for Azurite. Azurite's option
+// to accept any version would also stop it from checking the version that Nova sends.
+type knownVersion struct{}
+
+func (knownVersion) Do(r *policy.Request) (*http.Response, error) {
+	maps.Copy(r.Raw().Header, map[string][]string{"x-ms-version": {"2026-06-06"}}) // The SDK writes this name in lower case.
+	return r.Next()
 }
 
 // installed returns a path in the folder of .ci/emulators.
