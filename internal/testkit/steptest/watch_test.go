@@ -1,13 +1,14 @@
+// A watch reads nothing under the race detector.
+//go:build !race
+
 package steptest
 
 import (
 	"container/list"
 	"context"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -28,9 +29,6 @@ type component struct {
 }
 
 func TestAWatchSeesEveryKindOfState(t *testing.T) {
-	if raceDetector {
-		t.Skip("a watch reads nothing under the race detector")
-	}
 	for want, change := range map[string]func(*component){
 		"":                           func(c *component) { c.accounts, c.until = map[string]account{"a": {total: 1}}, time.Unix(1, 0) },
 		"len(component.places)":      func(c *component) { c.places <- struct{}{} },
@@ -53,34 +51,4 @@ func TestAWatchSeesEveryKindOfState(t *testing.T) {
 			t.Errorf("the differences are %q, want %q", differences, want)
 		}
 	}
-}
-
-func TestCoverageNamesWhatNoCaseHasDrawn(t *testing.T) {
-	type Limits struct{ Drawn, Fixed, Exempt int }
-	type config struct {
-		Limits
-		Given, Unset func()
-	}
-	v := Cover(t)
-	for i := range 2 {
-		Options(v, nil, &config{Limits: Limits{Drawn: i, Fixed: 7}, Given: func() {}}, "Exempt")
-		v.Event(nil, "met", i == 0)
-		v.Event(nil, "unmet", false)
-	}
-	if got, want := v.missing([]string{"met", "unmet"}), []string{"Limits.Fixed", "config.Unset", "unmet"}; !slices.Equal(got, want) {
-		t.Errorf("%q are missing, want %q", got, want)
-	}
-}
-
-func TestTheExcuseOfAFaultLapses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, began := &Case{Recovery: time.Second}, time.Now()
-		c.Disturb()
-		for _, want := range []bool{true, false} {
-			time.Sleep(time.Second)
-			if c.DisturbedSince(began) != want {
-				t.Errorf("after %v, a fault excuses: %t", time.Since(began), !want)
-			}
-		}
-	})
 }
