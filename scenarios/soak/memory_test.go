@@ -13,14 +13,15 @@ import (
 )
 
 // The smallest server gets its share of the manual's streams, and more appends than it has
-// memory for. The run goes by counts, so a slow machine only takes longer.
+// memory for. With --take-over, the rows that wait begin a round after minutes instead of hours.
+// The run goes by counts, so a slow machine only takes longer.
 func TestAServerStaysWithinItsMemory(t *testing.T) {
 	tier.Soak(t)
 	const capacity = 500 // appends a second
 	count, nova := flagOr("streams", *streams, 40_000), novabin.Current(t)
 	f := fleet.Start(t, nova, fleet.Config{Buckets: []string{"memory"}})
 	dir := t.TempDir()
-	server := f.Server("serve", "--data", dir, "--bucket", "memory", "--memory-mib", "512")
+	server := f.Server("serve", "--data", dir, "--bucket", "memory", "--memory-mib", "512", "--take-over")
 	if err := server.Start(nova); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +47,7 @@ func TestAServerStaysWithinItsMemory(t *testing.T) {
 	if peak == 0 || peak > 0.9 {
 		t.Errorf("the live heap has reached %.2f of its limit", peak)
 	}
-	if log, err := os.ReadFile(server.LogFile()); err != nil || (peak >= 0.65 && !strings.Contains(string(log), "raise --memory-mib to 1024")) {
+	if log, err := os.ReadFile(server.LogFile()); err != nil || (peak >= 0.65 && !strings.Contains(string(log), "double --memory-mib")) {
 		t.Errorf("the log does not advise more memory: %v", err)
 	}
 	for code, n := range load.Stats().Failed {
