@@ -149,7 +149,7 @@ func (o *repairer) leakBeside(e settledEntry, revision int64) leak {
 	return l
 }
 
-// unused is beyond the sequence numbers and the stream ids of a run.
+// unused is beyond the sequence numbers, the epochs and the stream ids of a run.
 const unused = 1 << 40
 
 // withChunks returns the bytes of a settled object with a changed footer.

@@ -218,7 +218,8 @@ func (o *repairer) park() command {
 	})
 }
 
-var absentObject = keys.Settled{Bucket: basin, Stream: 1, Epoch: 1, Inc: keys.Incarnation{Generation: 1, CreatedRev: 1}, HasInc: true}.Key()
+// absentObject is of an epoch that no run reaches, so that its marker watches no leak of another command.
+var absentObject = keys.Settled{Bucket: basin, Stream: 1, Epoch: unused, Inc: keys.Incarnation{Generation: 1, CreatedRev: 1}, HasInc: true}.Key()
 
 // ownFolder begins the keys of the cluster's objects in the buckets.
 func (r *run) ownFolder() string { return r.membership().ID + "/" }
