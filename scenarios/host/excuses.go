@@ -134,9 +134,11 @@ func (x *exchange) mayFail(err error) bool {
 	}
 	switch {
 	case s2.HasCode(err, s2.CodeRateLimited):
-		waited := x.user.r.shape.batch.Overload > 0 || time.Since(x.began) > time.Second
+		refusesSoon := x.user.r.shape.batch.Overload > 0 // One append that has waited for half a second suffices.
+		waited := refusesSoon || time.Since(x.began) > time.Second
 		return x.excused(refusedRequest, func(i *injection) bool {
-			return of(metastoreFull, metastoreNearlyFull, diskFull)(i) || waited && f.isQueuedBy(i)
+			handsOver := refusesSoon && i.fault == classChanged && disturbs(i) // Appends wait until the star's chain is settled.
+			return of(metastoreFull, metastoreNearlyFull, diskFull)(i) || waited && f.isQueuedBy(i) || handsOver
 		})
 	case closed && x.excused(sentElsewhere, stops), moved && x.excused(changedStream, disturbs):
 		return true
