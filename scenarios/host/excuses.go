@@ -138,7 +138,8 @@ func (x *exchange) mayFail(err error) bool {
 		waited := refusesSoon || time.Since(x.began) > time.Second
 		return x.excused(refusedRequest, func(i *injection) bool {
 			handsOver := refusesSoon && i.fault == classChanged && disturbs(i) // Appends wait until the star's chain is settled.
-			return of(metastoreFull, metastoreNearlyFull, diskFull)(i) || waited && f.isQueuedBy(i) || handsOver
+			queues := waited && f.isQueuedBy(i)
+			return of(metastoreFull, metastoreNearlyFull, diskFull)(i) || queues || handsOver
 		})
 	case closed && x.excused(sentElsewhere, stops), moved && x.excused(changedStream, disturbs):
 		return true
