@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+	"time"
 
 	"nova/internal/components"
 	"nova/internal/testkit/tier"
@@ -37,6 +38,18 @@ func (r componentRun) again(ctx context.Context, flags ...string) componentRun {
 	r.output = string(out)
 	r.cause, r.cases = r.cases.Failure(r.output)
 	return r
+}
+
+// shrink returns a simpler failing case, or the same if rapid has tried all and found none. Rapid's only limit is
+// real time, and it first tries to drop each drawn bit, with a run for each. So a slow machine gets more time.
+func (r componentRun) shrink(ctx context.Context) componentRun {
+	for limit := 10 * time.Second; ; limit *= 4 {
+		began := time.Now()
+		shrunk := r.again(ctx, "-test.timeout=0", "-rapid.shrinktime="+limit.String())
+		if hasTriedAll := time.Since(began) < limit; hasTriedAll || !slices.Equal(shrunk.draws(), r.draws()) {
+			return shrunk
+		}
+	}
 }
 
 var loggedDraw = regexp.MustCompile(`\[rapid\] draw [^(\n]*`)
@@ -84,10 +97,7 @@ func TestFailuresOfComponentsRepeatAndShrink(t *testing.T) {
 				t.Errorf("%s: %v", bug.Name, err)
 				continue
 			}
-			shrunk := found.again(t.Context(), "-rapid.shrinktime=10s")
-			if slices.Equal(shrunk.draws(), found.draws()) { // Rapid first tries to drop each drawn bit, with a run for each.
-				shrunk = found.again(t.Context(), "-rapid.shrinktime=6m")
-			}
+			shrunk := found.shrink(t.Context())
 			t.Logf("%s: %d draws shrink to %d: %.200s", bug.Name, len(found.draws()), len(shrunk.draws()), shrunk.cause)
 			if shrunk.cause == "" || slices.Equal(shrunk.draws(), found.draws()) { // Rapid keeps only simpler cases.
 				t.Errorf("%s: %s does not shrink", bug.Name, found.cases.Command())
