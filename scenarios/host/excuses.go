@@ -137,7 +137,7 @@ func (x *exchange) mayFail(err error) bool {
 		refusesSoon := x.user.r.shape.batch.Overload > 0 // One append that has waited for half a second suffices.
 		waited := refusesSoon || time.Since(x.began) > time.Second
 		return x.excused(refusedRequest, func(i *injection) bool {
-			handsOver := refusesSoon && i.fault == classChanged && disturbs(i) // Appends wait until the star's chain is settled.
+			handsOver := refusesSoon && f.meetsHandOver(i)
 			queues := waited && f.isQueuedBy(i)
 			return of(metastoreFull, metastoreNearlyFull, diskFull)(i) || queues || handsOver
 		})

@@ -22,6 +22,7 @@ type injection struct {
 	seenByAll  bool
 	hop        hop
 	blocks     string                // the star whose chain a late claim keeps from being settled; or ""
+	handedBy   string                // the star that must hand a stream over to another class; or ""
 	from, over time.Time             // over is zero while it lasts
 	causes     func(law.Breach) bool // picks the violations that it is bound to cause while it lasts; or nil
 }

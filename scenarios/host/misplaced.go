@@ -12,8 +12,8 @@ import (
 // misplacement is a stream on an open chain of a star of another class. Its next use ends that chain, which
 // interrupts the star's other streams. So the fault classChanged lasts until then.
 type misplacement struct {
-	on  chain
-	end func()
+	on     chain
+	record *injection
 }
 
 // noteMisplaced takes a row that is written.
@@ -42,10 +42,11 @@ func (l *ledger) place(id uint64) {
 	row, _ = meta.Lookup(keys.ChainHead(writer.Star, writer.Epoch))
 	head, _ := format.DecodeChainHead(row.Val)
 	if old, was := l.misplaced[id]; was {
-		old.end()
+		l.faults.end(old.record)
 		delete(l.misplaced, id)
 	}
 	if head.State == format.ChainOpen && l.lives(id) && !strings.HasSuffix(writer.Star, l.descriptor(id).Class.String()) {
-		l.misplaced[id] = misplacement{chain{writer.Star, writer.Epoch}, l.faults.open(classChanged, keys.Stream(id))}
+		record := l.faults.add(&injection{fault: classChanged, touched: keys.Stream(id), seenByAll: true, handedBy: writer.Star})
+		l.misplaced[id] = misplacement{chain{writer.Star, writer.Epoch}, record}
 	}
 }

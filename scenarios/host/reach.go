@@ -177,3 +177,12 @@ func (l *faultLog) explains(f failure) bool {
 func (f *failure) isQueuedBy(i *injection) bool {
 	return i.hindersStars() && (i.hop == noHop || f.involves(i) && (f.lacksLeader() || i.lasts(f.from.Add(-backlogAftermath))))
 }
+
+// meetsHandOver reports whether an append has reached a star that hands a stream over to another class. Such a
+// star lets all of its appends wait until its chain is settled.
+func (f *failure) meetsHandOver(i *injection) bool {
+	if f.route != appendRoute || i.handedBy == "" || !i.lasts(f.from.Add(-outageAftermath)) {
+		return false
+	}
+	return i.handedBy == f.before.star || i.handedBy == f.after.star || nodeOf(i.handedBy) == f.node
+}
