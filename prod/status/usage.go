@@ -89,7 +89,10 @@ type RowUsage struct {
 }
 
 // rowWords are the words for people, for those kinds of rows whose names in JSON are the specification's.
-var rowWords = map[string]string{"spans": "uncompacted appends", "catalog": "the index of compacted objects", "markers": "tasks", "chains": "write-ahead logs"}
+var rowWords = map[string]string{
+	"spans": "uncompacted appends", "catalog": "the index of compacted objects", "markers": "tasks",
+	"sources": "the sources of recent compactions", "chains": "write-ahead logs",
+}
 
 func (r RowUsage) noun() string { return cmp.Or(rowWords[r.Kind], r.Kind) }
 

@@ -89,6 +89,7 @@ func basinOf(name string, n, first, stride int) []series {
 		{n, func(i int) string { return keys.Writer(id(i)) }, ""},
 		{n, func(i int) string { return keys.DueRetention(0, 1, id(i)) }, ""},
 		{n, func(i int) string { return firstRef(id(i)) }, ref.Encode()},
+		{n, func(i int) string { return keys.Source{Stream: id(i), First: 7, Object: "replaced"}.Key() }, ""},
 	}
 }
 
@@ -122,7 +123,7 @@ func TestFiguresVisitABoundedNumberOfRows(t *testing.T) {
 			}
 			rows, err := countKinds(t.Context(), meta)
 			all := c.streams + 3
-			for kind, want := range map[string]int{Refs: all, "markers": all, "streams": 3*all + 2} {
+			for kind, want := range map[string]int{Refs: all, "markers": all, "sources": all, "streams": 3*all + 2} {
 				check(kind, rows.byKind[kind], want, rows.estimated, err)
 			}
 			n, estimated, err := StreamsIn(t.Context(), meta, "runs")

@@ -22,6 +22,7 @@ var Kinds = []Kind{
 	{Refs, []string{"ref/"}},
 	{"streams", []string{"basin/", "empty/", "lease/", "name/", "notice/", "producer/", "stream/", "trim/", "writer/"}},
 	{"markers", []string{"due/", "park/", "sched/"}},
+	{"sources", []string{"checked/", "source/", "unchecked/"}},
 	{"chains", []string{"chain/"}},
 	{"tokens", []string{"token/"}},
 	{"audit-log", []string{"diary/"}},
@@ -37,6 +38,7 @@ var perStream = map[string]struct {
 	"ref/":      {key: firstRef},
 	"lease/":    {within: "stream/", key: keys.StreamLease},
 	"producer/": {key: keys.Producer},
+	"source/":   {key: firstSource},
 	"stream/":   {key: keys.Stream},
 	"trim/":     {key: keys.Trim},
 	"writer/":   {key: keys.Writer},
@@ -45,6 +47,8 @@ var perStream = map[string]struct {
 }
 
 func firstRef(id uint64) string { return keys.Ref(id, 0) }
+
+func firstSource(id uint64) string { return keys.Source{Stream: id}.Key() }
 
 func nameRows(id uint64, s *format.Stream) []core.Row {
 	name := format.Name{ID: id, Birth: s.Birth}
