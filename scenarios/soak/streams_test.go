@@ -176,7 +176,13 @@ func TestManySmallStreams(t *testing.T) {
 	manySmallStreams(t)
 }
 
-func manySmallStreams(t testing.TB) { manySmallStreamsOf(startLoadRun(t)) }
+// manySmallQuota is in MiB. With a round every three minutes, the span rows and their history take 34 MiB, and
+// the rows that the rewrites of 25 minutes have left take 23. Together they must stay well below core.RefuseAppends.
+const manySmallQuota = 96
+
+func manySmallStreams(t testing.TB) {
+	manySmallStreamsOf(startLoadRunOf(t, loadShape{*streams, flagOr("quota-mib", *quotaMiB, manySmallQuota), 10 * time.Second}))
+}
 
 func manySmallStreamsOf(r *loadRun) {
 	auditor := r.startAuditor()
