@@ -89,20 +89,23 @@ func sustainedAppends(t testing.TB) {
 			roundBegan, ackedInRound = time.Now(), 0
 		}
 		markersBefore = markers
-		return len(roundEnds) >= 3 && time.Since(began) >= length
+		return len(roundEnds) >= 4 && time.Since(began) >= length
 	})
 	stop()
 
 	r.expectServed(before, time.Since(began))
 	measure(t, 1000*worst.Seconds(), "worst-p50-ms")
 	measure(t, (r.EtcdProcessorTime()-etcdBefore).Seconds()/time.Since(began).Seconds(), "etcd-cores")
-	if cameRound { // The first round has a lower peak: it finds no rows that came during an earlier one, and merges nothing.
-		middle := roundEnds[len(roundEnds)/2]
-		r.expectLevel(r.etcdUsed[roundEnds[0]:middle], r.etcdUsed[middle:])
+	// The first round replaces no object, so it leaves half as many rows as a later one. Those rows stay during the
+	// next round, so the second has a lower peak too.
+	if cameRound {
+		steady := roundEnds[1:]
+		middle := steady[len(steady)/2]
+		r.expectLevel(r.etcdUsed[steady[0]:middle], r.etcdUsed[middle:])
 	}
 	slots, outputs := star.Requests()["PUT slot"], auditor.Requests()["PUT settled"]
 	others := auditor.Requests().Sum("PUT") + star.Requests().Sum("PUT") - slots - putsBefore
-	r.expect(cameRound, "rewrites have come round three times: %d outputs", outputs)
+	r.expect(cameRound, "rewrites have come round four times: %d outputs", outputs)
 	if t.Logf("%d PUTs of slots, and %d of rewrites, the change log and backups", slots, others); length >= time.Hour {
 		r.expect(2*others <= slots, "these are at most half as many: %.2f", float64(others)/float64(slots))
 	}
