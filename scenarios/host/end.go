@@ -20,6 +20,7 @@ func (r *run) end(topics []*topic) Report {
 	r.readBack(topics)
 	if r.verifies {
 		r.expectAppends(topics[:min(2, len(topics))]) // A run whose first start has failed has none.
+		r.offboard(topics)
 	}
 	r.serving.end()
 	checkCache := func() {}

@@ -82,13 +82,18 @@ func (u *user) listStreams(in string) {
 
 // hadTail reports whether an entry of a list with tails has a stream's id, and only records that are in slots.
 func (l *ledger) hadTail(stream uint64, s s2.StreamTail) bool {
+	return s.ID == strconv.FormatUint(stream, 10) && (s.MinTail == nil || *s.MinTail <= l.slottedEnd(stream))
+}
+
+// slottedEnd returns the end of the records that a stream has had in slots.
+func (l *ledger) slottedEnd(stream uint64) uint64 {
 	end := l.stream(stream).absorbedEnd()
 	for first, places := range l.stream(stream).places { // The ledger does not see the absorbs of a second metastore.
 		for _, p := range places {
 			end = max(end, first+uint64(len(p.batch.Records)))
 		}
 	}
-	return s.ID == strconv.FormatUint(stream, 10) && (s.MinTail == nil || *s.MinTail <= end)
+	return end
 }
 
 func (c credential) describes(s s2.StreamInfo, d format.Stream) bool {
