@@ -161,11 +161,11 @@ func (r *Restored) lookFirst(ctx context.Context, cl *cluster.Cluster, o *Option
 	defer cancel()
 	first, err := cl.Meta.Rows(within, 0, backup.FirstKey, backup.EndKey, 1)
 	if err != nil {
-		return err
+		return cluster.FailedRead{Err: err}
 	}
 	unfinished, err := cl.Meta.Count(within, keys.RestoringKey, keys.RestoringKey+"\x00")
 	if err != nil {
-		return err
+		return cluster.FailedRead{Err: err}
 	} else if len(first.Rows) > 0 && unfinished == 0 {
 		return errInUse
 	}

@@ -97,8 +97,10 @@ func (r *Restored) checkLostAreLeftOut(ctx context.Context, c *cluster.Config, c
 // The object of a generation names the attempt that has begun it, as the restore's row does.
 func CompareRestore(ctx context.Context, c cluster.Config, o Options) (start.Attempt, error) {
 	page, err := c.Meta.Rows(ctx, 0, keys.RestoringKey, keys.RestoringKey+"\x00", 1)
-	if err != nil || len(page.Rows) == 0 {
-		return start.Overtaken, err
+	if err != nil {
+		return start.Overtaken, fmt.Errorf("read from the metastore which restore is unfinished: %w", cluster.FailedRead{Err: err})
+	} else if len(page.Rows) == 0 {
+		return start.Overtaken, nil
 	}
 	cl, err := cluster.OpenBackups(ctx, c.Without(o.Lost), o.Cluster)
 	if err != nil {

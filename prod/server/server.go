@@ -26,8 +26,6 @@ var ErrUnreachable = errors.New("the metastore does not answer")
 // NeedsUpgrade is why a process on a shared metastore of an old format is not ready.
 const NeedsUpgrade = string(start.NeedsUpgrade)
 
-var errFailedRead = errors.New("a read of the metastore has failed")
-
 // Config says which cluster Run serves, and how it may come by it.
 type Config struct {
 	Restore, TakeOver bool // the flags
@@ -205,7 +203,7 @@ func classify(err error) start.Failure {
 	switch {
 	case errors.Is(err, ErrUnreachable), ofStore && fault.Unavailable():
 		return start.Unanswered
-	case changed, errors.Is(err, gate.ErrReplaced), errors.Is(err, meta.ErrLockLost), errors.Is(err, errFailedRead), restore.IsTransient(err),
+	case changed, errors.Is(err, gate.ErrReplaced), errors.Is(err, meta.ErrLockLost), restore.IsTransient(err),
 		s2.HasCode(err, s2.CodeUnavailable): // From an init file.
 		return start.Temporary
 	}

@@ -129,7 +129,7 @@ func (a *attempt) applySettings(ctx context.Context) error {
 func (a *attempt) readCluster(ctx context.Context) (found bool, _ error) {
 	page, err := a.Meta.Rows(ctx, 0, keys.ClusterKey, keys.ClusterKey+"\x00", 1)
 	if err != nil {
-		return false, fmt.Errorf("%w: %w", errFailedRead, err)
+		return false, fmt.Errorf("read from the metastore which cluster this is: %w", cluster.FailedRead{Err: err})
 	} else if len(page.Rows) == 0 {
 		return false, nil
 	}
@@ -144,6 +144,7 @@ func (a *attempt) examineEmpty(ctx context.Context) error {
 	unfinished, err := a.Meta.Count(ctx, keys.RestoringKey, keys.RestoringKey+"\x00")
 	switch {
 	case err != nil:
+		return fmt.Errorf("ask the metastore whether a restore is unfinished: %w", cluster.FailedRead{Err: err})
 	case unfinished > 0:
 		if a.learn(cluster.ErrRestoring); !a.Shared && a.mode() != start.Plain {
 			a.facts.Attempt, err = restore.CompareRestore(ctx, a.Config, a.options())
