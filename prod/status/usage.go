@@ -256,6 +256,7 @@ func (u *Usage) historyProblems(c *Config) (all []string) {
 // filling names the consequence of etcd's use, its largest cause, and the remedy.
 func (u *Usage) filling(c *Config, consequence string) string {
 	name, cause, advice := c.metastoreName(), "history", remedy.CompactMore.For(c.Setup)
+	otherwise := remedy.RaiseQuota.For(c.Setup)
 	if u.pebble {
 		name = pebbleName
 	}
@@ -269,6 +270,8 @@ func (u *Usage) filling(c *Config, consequence string) string {
 		switch u.Rows[0].Kind {
 		case "streams", "catalog":
 			advice = "delete or trim streams"
+		case "sources": // They stay for two undo windows, however many auditors run.
+			advice, otherwise = otherwise, "check that the jobs reap and trimcheck are neither paused nor behind"
 		default:
 			advice = remedy.MoreAuditors.For(c.Setup)
 		}
@@ -278,7 +281,7 @@ func (u *Usage) filling(c *Config, consequence string) string {
 		cause, advice = "history or partly empty pages", remedy.Defragment.For(c.Setup)
 	}
 	return fmt.Sprintf("%s uses %d%% of its quota, mostly for %s, and %s: %s, or %s",
-		name, 100*u.InUse/u.Quota, cause, consequence, advice, remedy.RaiseQuota.For(c.Setup))
+		name, 100*u.InUse/u.Quota, cause, consequence, advice, otherwise)
 }
 
 // otherBytes is the part of etcd's use that the rows do not explain.

@@ -33,6 +33,15 @@ func TestUsageProblems(t *testing.T) {
 	}
 }
 
+func TestSourcesThatFillTheMetastoreNeedALargerQuota(t *testing.T) {
+	u := usageOf([]meta.Member{{InUse: 800, Quota: 1000}}, nil, 0)
+	u.addRows("sources", rowSum{1, 600})
+	got := strings.Join(u.problems(&Config{}), "\n")
+	if !strings.Contains(got, "are refused: raise") || strings.Contains(got, "auditors") {
+		t.Error(got)
+	}
+}
+
 // Below half of the quota, rewrites end the growth before it matters.
 func TestGrowthIsProjectedOnlyFromHalfOfTheQuota(t *testing.T) {
 	for inUse, projected := range map[int64]bool{400: false, 600: true} {
