@@ -72,12 +72,17 @@ func (u *user) listStreams(in string) {
 			if (tails && !hasTail) || (!tails && !lacksTail) {
 				return false
 			}
-			return slices.ContainsFunc(u.r.told.versions(keys.Stream(v.streamID())), func(v version) bool {
-				d, err := format.DecodeStream(v.val)
-				return err == nil && u.describes(s.StreamInfo, d)
-			})
+			return u.describesAVersion(s.StreamInfo, v.streamID())
 		},
 	}.walk(u, url.Values{"tails": {strconv.FormatBool(tails)}})
+}
+
+// describesAVersion reports whether an entry of a list fits some descriptor that a stream has had.
+func (u *user) describesAVersion(s s2.StreamInfo, stream uint64) bool {
+	return slices.ContainsFunc(u.r.told.versions(keys.Stream(stream)), func(v version) bool {
+		d, err := format.DecodeStream(v.val)
+		return err == nil && u.describes(s, d)
+	})
 }
 
 // hadTail reports whether an entry of a list with tails has a stream's id, and only records that are in slots.

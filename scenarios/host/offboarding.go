@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"nova/core/keys"
 	"nova/prod/s2"
@@ -34,7 +33,7 @@ func (u *user) revokeAll() {
 	var rows []string
 	u.r.s.locked(func() { rows = slices.Sorted(maps.Keys(u.r.told.rows)) })
 	for _, key := range rows {
-		if id, isToken := strings.CutPrefix(key, keys.Token("")); isToken {
+		if id, err := keys.ParseToken(key); err == nil {
 			u.revoke(id)
 		}
 	}
@@ -48,7 +47,7 @@ func (u *user) listUsage() {
 		visible: func(string) bool { return true },
 		fits: func(s s2.StreamInfo, v version) bool {
 			hadRecords := u.r.told.slottedEnd(v.streamID()) > 0
-			return s.StoredBytes != nil && (hadRecords || *s.StoredBytes == 0)
+			return s.StoredBytes != nil && (hadRecords || *s.StoredBytes == 0) && u.describesAVersion(s, v.streamID())
 		},
 	}.walk(u, url.Values{"usage": {"true"}, "require": {"delete-stream"}})
 }
