@@ -36,7 +36,8 @@ func TestSeedsOfTheFront(t *testing.T) {
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c)
 		// TestSeedsOfTheService has the resolver and the counted headers, and TestSeedsOfTheTokensFile the tokens.
-		steptest.Options(coverage, c, &s.servers[0].config, "Headers", "Tokens", "Location")
+		// The seeds of the whole program ask for stored bytes and erasures, which need real objects.
+		steptest.Options(coverage, c, &s.servers[0].config, "Headers", "Tokens", "Location", "Storage")
 		steptest.Options(coverage, c, &s.limits, "StreamsPerMinute", "StoredBytes") // TestSeedsOfTenants has these.
 		watch := steptest.NewWatch(c, s.servers[0].lives[0], statistics...)
 		c.Steps = 60

@@ -3,6 +3,7 @@ package driver
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -144,3 +145,12 @@ func (f *memoryFile) WriteAt(p []byte, off int64) (int, error) {
 func (*memoryFile) Close() error { return nil }
 
 func wallClock() core.Ms { return core.Ms(time.Now().UnixMilli()) }
+
+func refuseDeletesIn(guarded core.Store) DeleteCheck {
+	return func(_ context.Context, store core.Store, _ []string) error {
+		if store == guarded {
+			return errors.New("the store is not the cluster's")
+		}
+		return nil
+	}
+}

@@ -77,6 +77,7 @@ type objectSeed struct {
 	originals    []original
 	stored       map[core.Obj]string
 	doomed       []core.Obj
+	guarded      core.Store // A check refuses its deletes.
 	writes       map[string]*seedWrite
 	failure      error // with which the stores fail
 	nextBody     string
@@ -136,6 +137,9 @@ func newObjectSeed(c *steptest.Case) *objectSeed {
 	}
 	if steptest.Pick(c, "intercepted", false, true) {
 		o.Interceptor = passThrough{}
+	}
+	if s.guarded = steptest.Pick[core.Store](c, "deletes are refused in", "", "", "b"); s.guarded != "" {
+		o.DeleteChecks = []DeleteCheck{refuseDeletesIn("another"), refuseDeletesIn(s.guarded)}
 	}
 	var err error
 	s.driver, err = New(o)
@@ -288,6 +292,12 @@ func (s *objectSeed) read() {
 func (s *objectSeed) delete() {
 	for range 1 + s.Below("keys", 3) {
 		_, at := s.pick()
+		if at.Store == s.guarded {
+			s.do(core.Delete(at), func(r core.Reply, calm bool) bool {
+				return r.Outcome == core.Refused || (r.Outcome == core.Unknown && !calm)
+			})
+			continue
+		}
 		s.doomed = append(s.doomed, at)
 		s.do(core.Delete(at), func(r core.Reply, calm bool) bool {
 			if at.Store == "unknown" {

@@ -179,7 +179,8 @@ func (s *clusterSeed) audit() {
 	if s.oneIn(2, "other limits") {
 		config.Cache, config.RequestsPerSecond, config.DeletesPerSecond, config.IdleBackupEvery = 64<<20, 1e4, 1e4, time.Minute
 	}
-	noteOptions(s, &config, "ID", "StagingBytes", "StagingDir", "StagingFile", "PlannedStaging") // These slots would never reach the file.
+	// The exceptions concern the staging file, which these slots would never reach.
+	noteOptions(s, &config, "ID", "StagingBytes", "StagingDir", "StagingFile", "PlannedStaging", "BesideStars")
 	s.once(s.inCluster(func(ctx context.Context, c *cluster.Cluster) error {
 		a, err := auditor.Start(c, config)
 		s.must(err)

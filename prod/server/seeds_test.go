@@ -40,7 +40,8 @@ func TestSeedsOfStarts(t *testing.T) {
 		server.Options.Cluster = steptest.Pick(c, "--cluster", "", "test")
 		isUnattended := server.TakeOver || server.Restore && server.Shared
 		mayServe := s.state == "current" || s.state == "empty" && flag != "" || isUnattended
-		s.obstacle = steptest.Pick(c, "obstacle", "", "", "", "another name", "a bad file", "a bad flag", "a known copy", "")
+		s.obstacle = steptest.Pick(c, "obstacle", "", "", "", "another name", "a bad file", "a bad flag", "a known copy", "an empty bucket", "")
+		server.RefuseNew = steptest.Pick(c, "a new cluster is refused with", nil, errMisconfigured) // That must not hinder a restore.
 		switch s.obstacle {
 		case "another name":
 			server.Options.Cluster, mayServe = "other", false
@@ -51,6 +52,11 @@ func TestSeedsOfStarts(t *testing.T) {
 		case "a known copy":
 			if server.Restore && server.Shared && s.state == "empty" {
 				s.place, mayServe = "known copy", false
+			}
+		case "an empty bucket":
+			if s.state == "empty" {
+				c.Locked(func() { clear(s.bucket.Objects) })
+				server.RefuseNew, mayServe = errMisconfigured, false
 			}
 		}
 		s.refusal = steptest.Pick[error](c, "at first", nil, ErrUnreachable,

@@ -113,6 +113,7 @@ type seed struct {
 
 	faulty, recovers  bool         // the case has faults; and recoveries
 	limited           bool         // a tenant may create one stream a minute
+	requiresTokens    bool         // The administrator has no token, and then cannot issue any.
 	percent           int64        // of the metastore that is in use
 	inUse             atomic.Int64 // the same in bytes
 	at                api.Address
@@ -127,6 +128,7 @@ func newSeed(c *steptest.Case) *seed {
 	s := &seed{Case: c, at: api.Address{Basin: basinName, Stream: "a"}, basins: map[string]*modelBasin{}, tokens: map[string]*modelToken{}}
 	s.scopes = map[[2]string]bool{}
 	s.faulty, s.recovers, s.limited = !s.rarely("no faults"), s.rarely("recoveries"), s.rarely("tenants are limited")
+	s.requiresTokens = s.Below("tokens are required", 8) == 7
 	return s
 }
 
@@ -156,7 +158,7 @@ func (s *seed) start() (stop func()) {
 		leader, err := star.Start(cluster, star.Config{ID: name, URL: "http://" + name, Batch: limits})
 		must(s, err)
 		s.services[i] = New(session, func(c core.Class) *star.Star { return [core.Classes]*star.Star{core.Standard: leader}[c] })
-		s.services[i].Limits = limits
+		s.services[i].Limits, s.services[i].RequiresTokens = limits, s.requiresTokens
 		c := api.Config{Service: s.services[i], Stars: s, Headers: s, Tenants: &s.tenants[i], Log: slog.New(slog.NewTextHandler(auditLog{s}, nil))}
 		if s.rarely("another program embeds the service") {
 			c.Service = struct{ *Service }{s.services[i]}

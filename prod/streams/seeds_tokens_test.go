@@ -50,6 +50,7 @@ func (s *seed) issue() {
 		q.refuse(t.lacks != by.lacks || t.basins < by.basins || t.streams < by.streams, s2.CodePermissionDenied)
 		q.refuse(by.expires != nil && t.expires.After(*by.expires), s2.CodePermissionDenied)
 	}
+	q.refuse(s.requiresTokens, s2.CodeAuthn)
 	q.refuse(s.tokens[id] != nil && s.tokens[id].valid, s2.CodeExists)
 	usesReserve := q.token == nil && life > 0 && life <= time.Hour
 	q.refuse(s.percent > core.SlowRewrites || s.percent > core.RefuseCreates && !usesReserve, s2.CodeRateLimited)

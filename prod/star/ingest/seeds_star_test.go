@@ -82,7 +82,8 @@ func (s *seed) send(ctx context.Context, r serve.Request) (func() (serve.Answer,
 	}, nil
 }
 
-// checkLayout requires that an auditor finds all streams without a large chunk in one range, at the slot's end.
+// checkLayout requires that an auditor finds all streams without a large chunk in one range, at the slot's end,
+// and the busy ones at the beginning of that range.
 func (s *seed) checkLayout(chunks []serve.AppendChunk) {
 	hasLarge := map[uint64]bool{}
 	for _, c := range chunks {
@@ -91,6 +92,12 @@ func (s *seed) checkLayout(chunks []serve.AppendChunk) {
 	for i := 1; i < len(chunks); i++ {
 		if hasLarge[chunks[i].Stream] && !hasLarge[chunks[i-1].Stream] {
 			s.Errorf("streams with a large chunk must come first in a slot: %+v", chunks)
+		}
+		if before, c := chunks[i-1], chunks[i]; !hasLarge[before.Stream] && before.Busy != c.Busy {
+			s.coverage.Event(s.Case, busyBeforeQuiet, true)
+			if c.Busy || c.Stream == before.Stream {
+				s.Errorf("all chunks of busy streams must come before those of quiet ones: %+v", chunks)
+			}
 		}
 	}
 }

@@ -25,10 +25,11 @@ import (
 // Sessions append to shared streams through small slots, while the star delays, refuses and loses them. Each
 // answer must say what the stream holds, and readers must find what is acknowledged until it is absorbed.
 func TestSeedsOfIngest(t *testing.T) {
-	coverage := steptest.Cover(t, refusedRoom, gaveUp, overloaded)
+	coverage := steptest.Cover(t, refusedRoom, gaveUp, overloaded, busyBeforeQuiet)
 	rapid.Check(t, steptest.Property(func(c *steptest.Case) {
 		s := newSeed(c, coverage)
-		watch := steptest.NewWatch(c, s.batcher, "Batcher.sessions", "Batcher.last", "Blobs.next", "pace.wasTight", "Pending", "Reservation", "Recent")
+		watch := steptest.NewWatch(c, s.batcher, "Batcher.sessions", "Batcher.last", "Batcher.busy", "Blobs.next", "pace.wasTight",
+			"Pending", "Reservation", "Recent")
 		watch.CheckWaiters(s.wakeWaiters)
 		c.Step("append", 16, s.append)
 		c.Pauses(6, time.Millisecond, 5*time.Millisecond, 30*time.Millisecond, 300*time.Millisecond)
@@ -39,12 +40,15 @@ func TestSeedsOfIngest(t *testing.T) {
 		})
 		c.Step("fail a slot", 1, func() { s.fate = steptest.Pick(c, "as", slotRefused, slotLost, slotRecovered) })
 		c.Step("disturb a stream", 1, s.disturbStream)
+		c.Step("other streams append", 2, s.countOtherStreams)
 		c.Run(s.checkInvariants)
 		s.checkAtRest(watch)
 	}))
 }
 
 const refusedRoom, gaveUp, overloaded = "a wait for room is refused", "a writer gives up", "the batcher is overloaded"
+
+const busyBeforeQuiet = "a slot has a busy stream and a quiet one"
 
 // largestBatch bounds the room of what a seed appends.
 const largestBatch = 600
@@ -111,6 +115,8 @@ func newSeed(c *steptest.Case, coverage *steptest.Coverage) *seed {
 		Linger: steptest.Pick(c, "linger", 0, 50*time.Millisecond), Overload: steptest.Pick(c, "overload", 0, 2),
 	}, clock, NewRecent("s", steptest.Pick[int64](c, "recent bytes", 1<<20, 2000, 0)), s.send)
 	s.batcher.LargeChunk = steptest.Pick[int64](c, "large chunk", 300, 50, 0)
+	s.batcher.Busy.Period = steptest.Pick(c, "period", 100*time.Millisecond, time.Second, 0)
+	s.batcher.Busy.Bytes = steptest.Pick[int64](c, "bytes of a busy stream", 10, 100)
 	s.batcher.StoreLatency = func() time.Duration { return 2 * c.Latency }
 	s.batcher.CountWaits(&budget.Meter{})
 	isTight := steptest.Pick(c, "a tight disk", false, false, true)
@@ -127,6 +133,16 @@ func (s *seed) wakeWaiters() {
 	close(b.room)
 	b.room = make(chan struct{})
 	b.launch()
+}
+
+// countOtherStreams counts a byte for each of so many streams that one of the seed's may be busy in the next period.
+func (s *seed) countOtherStreams() {
+	b := s.batcher
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i := range uint64(streamsPerBusy) {
+		b.busy.count(b.Busy, uint64(len(s.streams))+i, 1, time.Now())
+	}
 }
 
 func (s *seed) pickStream() uint64 { return uint64(s.Below("stream", len(s.streams))) }

@@ -56,7 +56,8 @@ func TestSeedsOfRequests(t *testing.T) {
 		s.operator = s.disk.Start(func(memfs.Call, string) error { return nil })
 		s.config = Config{
 			Dir: "/data", MetastoreFile: "/etcd", StagingBytes: steptest.Pick[int64](c, "staging", 0, 1<<20), FS: s.operator, Now: s.now, Log: c.Logger(),
-			OnFailure: func(err error) { c.Errorf("only a failed sync may end the server: %v", err) },
+			OnFailure:   func(err error) { c.Errorf("only a failed sync may end the server: %v", err) },
+			CheckFolder: s.checkFolder,
 		}
 		steptest.Options(coverage, c, &s.config, "Dir", "MetastoreFile")
 		s.start()
@@ -76,6 +77,7 @@ func TestSeedsOfRequests(t *testing.T) {
 			s.owner.Close()
 			s.start()
 		})
+		c.Step("lose the folder", 1, s.loseFolder)
 		c.Run(func() {})
 		watch.CheckAsNew(s.owner.Store)
 	}))
@@ -96,6 +98,7 @@ type requestSeed struct {
 	owner     *Owner
 	calls     atomic.Int64 // until one fails
 	clockLead atomic.Int64
+	isLost    atomic.Bool     // The path leads to another folder than the one that was opened.
 	released  map[string]bool // slots that no longer await a rewrite
 	tight     bool            // the last sample has left no room for rewrites
 	hasFailed bool            // a call of the start
@@ -183,6 +186,29 @@ func (s *requestSeed) start() {
 		s.Errorf("a start has changed the objects, or a file cannot be made: %v", err)
 	}
 	s.checkDisk()
+}
+
+func (s *requestSeed) checkFolder() error {
+	if s.isLost.Load() {
+		return syscall.ESTALE
+	}
+	return nil
+}
+
+// loseFolder requires that a server whose path leads to another folder changes nothing there. Then it restarts.
+func (s *requestSeed) loseFolder() {
+	key, before := steptest.Pick(s.Case, "key", goodKeys...), maps.Clone(s.files)
+	s.isLost.Store(true)
+	_, created := s.owner.Do(s.Context(), core.Create(core.Obj{Key: key}, nil, s.now()), bodyOf("x"))
+	replaced := s.owner.Replace(key, bodyOf("x"))
+	_, deleted := s.owner.Delete(s.Context(), []string{key})
+	s.owner.Close()
+	claimsDeletion := deleted == nil && before[key] != "" // Package store confirms the absence of a file before that counts.
+	if created == nil || replaced == nil || claimsDeletion || !maps.Equal(before, s.files) {
+		s.Fatalf("changes of a lost folder end with %v, %v and %v; the files are %q, want %q", created, replaced, deleted, s.files, before)
+	}
+	s.isLost.Store(false)
+	s.start()
 }
 
 // store is that of the server, or of a command by another user.
