@@ -76,7 +76,9 @@ func sustainedAppends(t testing.TB) {
 	var worst time.Duration
 	var roundEnds []int // as indices of etcdUsed
 	var markersBefore, outputsBefore int64
-	cameRound := r.watchPeriods(length+time.Hour, *period, func(s fleet.Stats) bool {
+	// The rows of the appends begin a round, so a lower rate needs more time for as many rounds.
+	limit := length + time.Hour*sustainedRate/time.Duration(min(perSecond, sustainedRate))
+	cameRound := r.watchPeriods(limit, *period, func(s fleet.Stats) bool {
 		worst, ackedInRound = max(worst, s.P50), ackedInRound+s.Acked
 		// A round writes an output or more for each stream. It counts as ended once it has written most
 		// of them and markers of batches go, which can be shortly before its last output.
