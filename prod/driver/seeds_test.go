@@ -138,7 +138,8 @@ func newObjectSeed(c *steptest.Case) *objectSeed {
 	if steptest.Pick(c, "intercepted", false, true) {
 		o.Interceptor = passThrough{}
 	}
-	if s.guarded = steptest.Pick[core.Store](c, "deletes are refused in", "", "", "b"); s.guarded != "" {
+	s.guarded = steptest.Pick[core.Store](c, "deletes are refused in", "", "", "b")
+	if s.guarded != "" {
 		o.DeleteChecks = []DeleteCheck{refuseDeletesIn("another"), refuseDeletesIn(s.guarded)}
 	}
 	var err error
