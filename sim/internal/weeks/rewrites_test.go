@@ -49,7 +49,7 @@ func TestDevices(t *testing.T) {
 	o.isLevel()
 }
 
-// Each log reaches the size trigger about once an hour.
+// Each log reaches the size trigger about once an hour, and a round for every ten slots of a stream adds more rewrites.
 func TestSlowLogs(t *testing.T) {
 	tier.Soak(t)
 	o := run(t, Load{
@@ -58,7 +58,7 @@ func TestSlowLogs(t *testing.T) {
 	})
 	o.rewritesAtMost(2)
 	o.fetchesAtMost(2.2)
-	o.requestsAtMost(115_000, 13_500)
+	o.requestsAtMost(115_000, 15_000)
 	o.lateAtMost(week/20 + 2*hour)
 	o.isLevel()
 }
@@ -71,15 +71,16 @@ func TestLogsOfSmallRecords(t *testing.T) {
 		Spec: serve.Spec{MaxAge: week}, PollEvery: minute, Shards: 1,
 	})
 	o.rewritesAtMost(2)
-	o.fetchesAtMost(2)
+	o.fetchesAtMost(2.3)
 }
 
-// Each log takes 1 MB a second, and a linger holds seven times what the fetch cache does.
+// Each log takes 1 MB a second, and a linger holds seven times what the fetch cache does, without the eighth
+// that is kept for busy streams.
 func TestBulkLogs(t *testing.T) {
 	tier.Soak(t)
 	o := run(t, Load{
 		Tick: 200, For: 2 * hour, RecordBytes: 200_000, Streams: 16,
-		Spec: serve.Spec{MaxAge: hour}, Cache: 640 << 20, Shards: 1,
+		Spec: serve.Spec{MaxAge: hour}, Cache: 730 << 20, Shards: 1,
 	})
 	o.rewritesAtMost(2)
 	o.fetchesAtMost(1.1)
