@@ -101,7 +101,8 @@ func TestRowsAndRewritesStayBoundedForHours(t *testing.T) {
 		"shared rows": {takesOver, 20_000, 4000, long, 600_000, 21},
 		"capacity":    {takesOver, 80_000, 1000, long, 700_000, 150},
 		"twice that":  {takesOver, 80_000, 2000, long, 800_000, 270},
-		"long window": {takesOver + withWeek, 80_000, 1000, long, 700_000, 150},
+		// The rewrites leave 900 MB of rows, and plan.RowBudget lets a quarter as much wait. Rounds come less often.
+		"long window": {takesOver + withWeek, 80_000, 1000, long, 1_200_000, 115},
 	} {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, s.run) })
 	}
