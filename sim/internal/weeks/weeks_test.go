@@ -84,7 +84,7 @@ func TestRunsThatExpire(t *testing.T) {
 		Spec: serve.Spec{MaxAge: 2 * hour, DeleteOnEmpty: minute}, Quota: 1 << 20, PollEvery: 30 * second,
 	})
 	o.rewritesAtMost(1.1)
-	o.fetchesAtMost(5)
+	o.fetchesAtMost(6.5) // The check of each new object before its slots go is a fifth of that.
 	o.requestsAtMost(170, 24)
 	o.atMost(53, "requests of retention for each run", o.Etcd["retention"], o.Streams)
 	o.lateAtMost(40 * minute)
